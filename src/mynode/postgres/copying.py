@@ -31,7 +31,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 
 ROWS_AT_ONCE: Final = 1_000
-_IS_COPY: Final = re.compile(r"(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*+copy\b", re.IGNORECASE)
+_IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
 _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 """While the client sends data, its transaction is not idle."""

@@ -80,13 +80,13 @@ class JsonPath(NamedTuple):
 
 _SPECIAL: Final = r"?%$.\[\]{}()|&!=<>@#,*:\-+/"
 _ESCAPE: Final = r"\\(?:u\{[0-9a-fA-F]*+\}|(?s:.))"
-_NUMBER: Final = r"(?:(?:0|[1-9][0-9]*+)(?:\.[0-9]*+)?+|\.[0-9]++)(?:[eE][-+]?[0-9]++)?+"
+_NUMBER: Final = r"(?:(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]*+)?)|\.[0-9]++)(?>(?:[eE][-+]?[0-9]++)?)"
 _TOKEN: Final = re.compile(
     rf'(?P<number>{_NUMBER})(?P<junk>[^\s"{_SPECIAL}])?|'
-    rf'(?P<variable>\$)?(?:"(?P<quoted>(?:[^"\\]++|{_ESCAPE})*+)"|(?P<name>(?:[^\s"\\{_SPECIAL}]|{_ESCAPE})++))|'
+    rf'(?P<variable>\$)?(?:"(?P<quoted>(?>(?:[^"\\]++|{_ESCAPE})*))"|(?P<name>(?>(?:[^\s"\\{_SPECIAL}]|{_ESCAPE})+)))|'
     rf"(?P<symbol>\*\*|&&|\|\||[=!<>]=|<>|[{_SPECIAL}])"
 )
-_SPACE: Final = re.compile(r"(?:\s++|/\*(?:[^*]++|\*(?!/))*+\*/)*+")
+_SPACE: Final = re.compile(r"(?>(?:\s++|/\*(?>(?:[^*]++|\*(?!/))*)\*/)*)")
 _ESCAPED: Final = re.compile(
     r"(?:\\u(?:\{[0-9a-fA-F]{1,6}\}|[0-9a-fA-F]{4}))+|\\x[0-9a-fA-F]{2}|\\([^ux])|\\[ux]", re.DOTALL
 )

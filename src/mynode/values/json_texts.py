@@ -35,10 +35,12 @@ _CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))'
 _STRING: Final = rf'"{_CHARACTERS}*+"'
 _PORTION: Final = _CHARACTERS + "{0,4096}+"
 """The characters of a string, up to so many escapes that there can be a pause."""
-_NUMBER: Final = r"-?(?:0|[1-9][0-9]*+)(?:\.[0-9]++)?+(?:[eE][+-]?[0-9]++)?+"
+_NUMBER: Final = r"-?(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]++)?)(?>(?:[eE][+-]?[0-9]++)?)"
 _TOKEN: Final = re.compile(rf"{_SPACE}([{{}}\[\],:]|\"{_PORTION}\"|(?:{_NUMBER}|true|false|null)(?![\w.]))")
 _INVALID_TOKEN: Final = re.compile(r"-?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?\w*|-?\w+|.", re.DOTALL)
-_INVALID_STRING: Final = re.compile(r'"(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*+(\\u|\\.|[\x00-\x1f])?')
+_INVALID_STRING: Final = re.compile(
+    r'"(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|(?!))*+(\\u|\\.|[\x00-\x1f])?'
+)
 _CHARACTERS_AT_ONCE: Final = re.compile(_PORTION)
 _REST: Final = re.compile(rf"{_SPACE}(.*)", re.DOTALL)
 _SHOWN: Final = 60
@@ -266,7 +268,7 @@ _MEMBER: Final = re.compile(rf"{_SPACE}[{{,]{_SPACE}({_STRING}){_SPACE}:{_SPACE}
 _ELEMENT: Final = re.compile(rf"{_SPACE}[\[,]{_SPACE}(?!\])")
 _SCALAR: Final = re.compile(r"[^,\]}\s]++")
 _STRING_OR_BRACKET: Final = re.compile(rf"[\[\]{{}}]|{_STRING}")
-_KEY_OR_PART: Final = re.compile(rf"{_STRING}({_SPACE}:)?+|[\[\]{{}}]|[^\s,:\[\]{{}}\"]++")
+_KEY_OR_PART: Final = re.compile(rf"{_STRING}(?>({_SPACE}:)?)|[\[\]{{}}]|[^\s,:\[\]{{}}\"]++")
 _skip: Final = json.JSONDecoder(parse_int=float).raw_decode
 
 

@@ -56,7 +56,7 @@ def template_reader(
     """
     longest_first = sorted(patterns, key=len, reverse=True)
     item = re.compile(
-        rf"(?P<prefix>{prefixes})?+"
+        rf"(?>(?P<prefix>{prefixes})?)"
         rf"(?:(?P<pattern>{'|'.join(map(re.escape, longest_first))})(?P<suffix>{suffixes})?"
         r'|"(?P<quoted>(?:\\.|[^"])*+)"?|\\(?P<quote>")|(?P<character>.)|\Z)',
         re.DOTALL,

@@ -23,8 +23,8 @@ from mynode.values.portions import unescape as unescape_doubled
 
 _ESCAPES: Final = re.compile(
     r"""
-      (?P<bytes> (?: \\x[0-9a-fA-F]{1,2} | \\[0-7]{1,3} )++ )
-    | (?P<code_points> (?: \\u[0-9a-fA-F]{4} | \\U[0-9a-fA-F]{8} )++ )
+      (?P<bytes> (?>(?: \\x[0-9a-fA-F]{1,2} | \\[0-7]{1,3} )+) )
+    | (?P<code_points> (?>(?: \\u[0-9a-fA-F]{4} | \\U[0-9a-fA-F]{8} )+) )
     | (?P<malformed> \\[uU] )
     | \\(?P<character> . )
     | (?P<quote> '' )

@@ -72,13 +72,13 @@ class UnterminatedError(SqlSyntaxError):
 
 # --- the patterns ---------------------------------------------------------------------------------------------------
 
-_ESCAPE_STRING: Final = r"[eE]'(?:[^'\\]++|\\(?s:.)|'')*+"
+_ESCAPE_STRING: Final = r"[eE]'(?:[^'\\]++|\\(?s:.)|''|(?!))*+"
 _PLAIN_STRING: Final = r"'(?:[^']++|'')*+"
 _CONTINUATION: Final = r"'[ \t\f\v]*+[\r\n][ \t\n\r\f\v]*+'"
 """Between two parts of a string. Standard SQL joins parts that are on different lines."""
 _UNICODE_TAIL: Final = r"(?:\s++[uU][eE][sS][cC][aA][pP][eE]\s*+'[^']')?"
 _QUOTED_NAME: Final = r'"(?:[^"]++|"")*+'
-_DOLLAR_STRING: Final = r"(?P<tag>\$(?:[^\W\d]\w*+)?\$)(?-i:[^$]++|(?!(?P=tag))\$)*+"
+_DOLLAR_STRING: Final = r"(?P<tag>\$(?:[^\W\d]\w*+)?\$)(?>(?-i:[^$]++|(?!(?P=tag))\$)*)"
 _LINE_COMMENT: Final = r"--[^\r\n]*+"
 _WORD: Final = r"[^\W\d][\w$]*+"
 
@@ -109,7 +109,7 @@ _PATTERNS: Final = [
     (r"[uU]&['\"]", kinds.Error),
     (_WORD, _WORD_KIND),
     (r"[0-9]++(?![\w.])", _INTEGER_KIND),
-    (rf"{_PLAIN_STRING}(?:{_CONTINUATION}(?:[^']++|'')*+)*+'", _PLAIN_STRING_KIND),
+    (rf"{_PLAIN_STRING}(?>(?:{_CONTINUATION}(?:[^']++|'')*+)*)'", _PLAIN_STRING_KIND),
     (r"0[xXoObB]\w*+|(?:[0-9]\w*+(?:\.\w*+)?|\.[0-9]\w*+)(?:(?<=[eE])[+-]\w++)?", _OTHER_NUMBER_KIND),
     (_LINE_COMMENT, _COMMENT_KIND),
     (
@@ -255,9 +255,9 @@ def _parameter_number(found: str, position: int) -> str:
     return number
 
 
-_DIGITS: Final = "[0-9]++(?:_[0-9]++)*+"
+_DIGITS: Final = "[0-9]++(?>(?:_[0-9]++)*)"
 _DECIMAL_INTEGER: Final = re.compile(_DIGITS)
-_BASED_INTEGER: Final = re.compile(r"0(?:[xX](?:_?[0-9a-fA-F]++)++|[oO](?:_?[0-7]++)++|[bB](?:_?[01]++)++)")
+_BASED_INTEGER: Final = re.compile(r"0(?:[xX](?>(?:_?[0-9a-fA-F]++)+)|[oO](?>(?:_?[0-7]++)+)|[bB](?>(?:_?[01]++)+))")
 _DECIMAL: Final = re.compile(rf"(?:{_DIGITS}(?:\.(?:{_DIGITS})?)?|\.{_DIGITS})(?:[eE][+-]?{_DIGITS})?")
 _MAX_BASED_LENGTH: Final = 64
 """The most digits of a hexadecimal, octal or binary number: enough for 64 bits, and converted quickly."""
@@ -382,13 +382,13 @@ def _end_of_comment(text: str, start: int) -> int:
 
 
 _SCRIPT_PIECE: Final = re.compile(
-    rf"(?P<gap>(?:\s{{1,1000}}+|{_LINE_COMMENT}){{1,100}}+)|(?P<end>;[\s;]{{,1000}}+)|(?P<block>/\*)"
+    rf"(?P<gap>(?:\s{{1,1000}}+|{_LINE_COMMENT}){{1,100}})|(?P<end>;[\s;]{{,1000}}+)|(?P<block>/\*)"
     r"|(?P<escapes>(?<=[eE])(?<![\w$][eE])')|(?<=\w)\$[\w$]{,10000}+|(?P<dollar>\$(?:[^\W\d]\w{,100}+)?\$)"
-    r"|(?:[^;'\"$/\-]{1,1000}+|-(?!-)|/(?!\*)|(?<![eE])'[^']*+(?:'|\Z)|\"[^\"]*+(?:\"|\Z)){1,1000}+|'[^']*+(?:'|\Z)|\$"
+    r"|(?:[^;'\"$/\-]{1,1000}+|-(?!-)|/(?!\*)|(?<![eE])'[^']*+(?:'|\Z)|\"[^\"]*+(?:\"|\Z)){1,1000}|'[^']*+(?:'|\Z)|\$"
 )
 """What matters where a script is split: semicolons, comments and quoted text. The text between them is matched in long
 pieces, but none takes longer than a few milliseconds. Here `'it''s'` is two quoted texts, which makes no difference."""
-_ESCAPED: Final = re.compile(r"(?:[^'\\]++|\\(?s:.)|''){,1000}+(?P<end>'|\\?\Z)?")
+_ESCAPED: Final = re.compile(r"(?:[^'\\]++|\\(?s:.)|''){,1000}(?P<end>'|\\?\Z)?")
 
 
 def split_statements(text: str) -> list[str]:
