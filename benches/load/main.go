@@ -1,0 +1,105 @@
+// The load of compare.py for etcd and rqlite: load SYSTEM read|write CLIENTS SECONDS ADDRESS...
+//
+// It is written in Go, so that a slow client does not hold these systems back. It prints the operations a second.
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"math/rand"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+const rows = 1000
+
+var value = strings.Repeat("x", 64)
+
+// A node reads or writes one row, and ends the program if that fails.
+type node struct{ read, write func(id int64) }
+
+func must[T any](result T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return result
+}
+
+func etcd(address string) node {
+	kv := etcdserverpb.NewKVClient(must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))))
+	return node{
+		read: func(id int64) {
+			if must(kv.Range(context.Background(), &etcdserverpb.RangeRequest{Key: fmt.Append(nil, id)})).Count != 1 {
+				log.Fatal("a row is missing")
+			}
+		},
+		write: func(id int64) {
+			must(kv.Put(context.Background(), &etcdserverpb.PutRequest{Key: fmt.Append(nil, id), Value: []byte(value)}))
+		},
+	}
+}
+
+func rqlite(address string) node {
+	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
+	post := func(path, body, expected string) {
+		response := must(client.Post("http://"+address+path, "application/json", strings.NewReader(body)))
+		defer response.Body.Close()
+		if answer := string(must(io.ReadAll(response.Body))); !strings.Contains(answer, expected) {
+			log.Fatal(answer)
+		}
+	}
+	post("/db/execute", `["CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"]`, "results")
+	return node{
+		read: func(id int64) {
+			post("/db/query?level=linearizable", fmt.Sprintf(`[["SELECT value FROM t WHERE id = ?", %d]]`, id), value)
+		},
+		write: func(id int64) {
+			post("/db/execute", fmt.Sprintf(`[["INSERT INTO t VALUES (?, ?)", %d, %q]]`, id, value), `"rows_affected":1`)
+		},
+	}
+}
+
+func main() {
+	connect := map[string]func(string) node{"etcd": etcd, "rqlite": rqlite}[os.Args[1]]
+	reads, clients, duration := os.Args[2] == "read", must(strconv.Atoi(os.Args[3])), must(time.ParseDuration(os.Args[4]+"s"))
+	var nodes []node
+	for _, address := range os.Args[5:] {
+		nodes = append(nodes, connect(address))
+	}
+	first := time.Now().UnixMicro() // above the ids of earlier runs
+	var group sync.WaitGroup
+	for start := int64(0); reads && start < rows; start += 20 {
+		group.Go(func() {
+			for row := range int64(20) {
+				nodes[0].write(first + start + row)
+			}
+		})
+	}
+	group.Wait()
+	var count atomic.Int64
+	began := time.Now()
+	for client := range clients {
+		group.Go(func() {
+			for node := nodes[client%len(nodes)]; time.Since(began) < duration; {
+				if number := count.Add(1); reads {
+					node.read(first + rand.Int63n(rows))
+				} else {
+					node.write(first + number)
+				}
+			}
+		})
+	}
+	group.Wait()
+	fmt.Println(float64(count.Load()) / time.Since(began).Seconds())
+}
