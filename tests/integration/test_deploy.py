@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
 
+import mynode
 import mynode.config
 from mynode.config import NodeConfig
 from mynode.testing.database import running_node
@@ -36,6 +38,8 @@ def test_the_health_check_of_the_containers(tmp_path: Path) -> None:
     (found,) = re.findall(r'test: (\["CMD".*\])', (ROOT / "compose.yaml").read_text("utf-8"))
     _, *command = json.loads(found.replace("$$", "$"))
     with running_node(tmp_path) as address:
+        with closing(mynode.connect(address)) as connection:
+            connection.cursor().execute("SELECT 1")  # It waits for a leader.
         port = address.rsplit(":", 1)[1]
         here = [part.replace("9601", port) for part in command]
         assert subprocess.run(here, check=False, timeout=30).returncode == 0

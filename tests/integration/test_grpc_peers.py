@@ -59,7 +59,7 @@ async def test_what_fits_no_frame_goes_in_several(bridge: None) -> None:
     node = ScriptedNode()
     payload = os.urandom(MAX_REQUEST_FRAME_BYTES // 3)
     sent = [
-        AppendRequest(1, number, 1, (Entry(1, number + 1, EntryKind.COMMAND, b"", payload),), 0) for number in range(5)
+        AppendRequest(1, number, 1, 0, (Entry(1, number + 1, EntryKind.COMMAND, b"", payload),)) for number in range(5)
     ]
     async with serving(node) as address, GrpcPeerTransport(ME, HERE, "1st", TOKEN).connect(2, address, "") as stream:
         await stream.send(sent)
@@ -153,7 +153,7 @@ async def test_a_sender_that_waits_for_a_dead_peer_is_freed(bridge: None, monkey
     monkeypatch.setattr(http2, "KEEPALIVE_S", 0.05)
     dead = trio.Event()
     node = ScriptedNode()
-    append = AppendRequest(1, 0, 1, (Entry(1, 1, EntryKind.COMMAND, b"", bytes(1_000_000)),), 0)
+    append = AppendRequest(1, 0, 1, 0, (Entry(1, 1, EntryKind.COMMAND, b"", bytes(1_000_000)),))
     async with trio.open_nursery() as nursery, serving(node) as behind:
 
         async def relay(stream: trio.SocketStream) -> None:
@@ -179,7 +179,7 @@ async def test_a_link_whose_send_was_cancelled_sends_no_more(bridge: None) -> No
     """Half a frame may be on its way; what follows would be read as its rest."""
     node = ScriptedNode()
     async with serving(node) as address, GrpcPeerTransport(ME, HERE, "1st", TOKEN).connect(2, address, "") as stream:
-        large = AppendRequest(1, 0, 1, (Entry(1, 1, EntryKind.COMMAND, b"", bytes(15_000_000)),), 0)
+        large = AppendRequest(1, 0, 1, 0, (Entry(1, 1, EntryKind.COMMAND, b"", bytes(15_000_000)),))
         with trio.CancelScope() as scope:
             scope.cancel()
             await stream.send([large])

@@ -25,6 +25,7 @@ async def running() -> AsyncIterator[tuple[InProcessCluster, Client]]:
         await cluster.start_all()
         for clock in cluster.clocks.values():
             clock.offset_s = 1e9
+        await trio.sleep(5)  # of virtual time: the nodes agree on the time
         await cluster.leader()
         async with open_client(cluster.transports(), ClientOptions(), random=Random(1)) as client:
             await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT)")
@@ -58,6 +59,7 @@ async def test_a_wrong_clock(autojump_clock: MockClock) -> None:
 
 async def test_damaged_pages(autojump_clock: MockClock) -> None:
     async with running() as (cluster, client):
+        await trio.sleep(1)  # of virtual time: all nodes get all entries
         cluster.engines[1].checkpoint()
         await cluster.crash(1)
         await cluster.start(1)

@@ -32,6 +32,9 @@ class BrokenWays:
         self.opened += 1
         yield self
 
+    def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
+        return False
+
     async def send(self, messages: Sequence[PeerMessage]) -> None:
         await trio.sleep(0.001)
         if not self.whole:

@@ -79,7 +79,7 @@ class Liar:
             entry_term = max(0, entry_term + self._random.choice((0, 0, 0, 1, -1)))
             kind = self._random.choice((EntryKind.COMMAND, EntryKind.COMMAND, EntryKind.NOOP, EntryKind.CONFIG))
             entries.append(Entry(entry_term, index, kind, b"", self._members() if kind is EntryKind.CONFIG else b"x"))
-        return AppendRequest(self._term(status), previous, self._term(status), tuple(entries), self._index(status))
+        return AppendRequest(self._term(status), previous, self._term(status), self._index(status), tuple(entries))
 
     def _proposal(self) -> Proposal:
         return Proposal(self._random.randbytes(12), self._random.choice(list(EntryKind)), b"x")

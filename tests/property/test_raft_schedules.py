@@ -5,7 +5,6 @@ Of the 28 bugs that `test_raft_mutants` plants, the first 16 seeds find 25.
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import get_args
 
 import pytest
@@ -21,7 +20,7 @@ SEEDS_PER_BATCH = 8
 MUST_HAPPEN = {
     *(event.__name__ for event in get_args(Event) if event is not Receive),
     *(message.__name__ for message in get_args(Message)),
-    *(effect.name for effect in fields(Effects) if effect.name != "objections"),
+    *(name for name in Effects.__struct_fields__ if name != "objections"),
     *ACTION_WEIGHTS,
     "torn",
 }

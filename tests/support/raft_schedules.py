@@ -63,6 +63,7 @@ class RandomSchedule:
             max_append_entries=random.choice((1, 3, 100)),
             max_append_bytes=random.choice((8, 1_000)),
             max_inflight_appends=random.choice((1, 3, 16)),
+            unhurried_sends=(1_000, 2)[seed % 2],
             max_load_bytes=random.choice((8, 1_000)),
             log_tail_bytes=random.choice((0, 1_000, 1_000_000)),
             max_uncommitted_bytes=random.choice((60, 10_000)),
@@ -117,6 +118,8 @@ class RandomSchedule:
             cluster.settle()
         leader = cluster.leader()
         assert leader is not None, "a healed cluster has a leader"
+        self._step(leader, Tick())  # Former members may have forwarded proposals up to the last moment.
+        cluster.settle()
         members = cluster.nodes[leader].core.status().membership.members
         for node_id, node in cluster.nodes.items():
             if node_id not in members:
@@ -173,7 +176,7 @@ class RandomSchedule:
         self.checker.on_step(node, events, effects)
         for event in events:
             self.happened[type(event.message if isinstance(event, Receive) else event).__name__] += 1
-        self.happened.update(name for name in Effects.__slots__ if getattr(effects, name))
+        self.happened.update(name for name in Effects.__struct_fields__ if getattr(effects, name))
         for entry in effects.committed:
             if self.waiting.get(entry.proposal_id) is node:
                 del self.waiting[entry.proposal_id]

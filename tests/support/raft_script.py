@@ -193,6 +193,7 @@ class RaftScript:
         settings: dict[str, Any] = {
             "election_ticks": 10,
             "heartbeat_ticks": 2,
+            "unhurried_sends": 1_000,  # Time stands still in most scripts.
             **{name: int(value) for name, value in options.items()},
         }
         size = int(words[0])

@@ -56,7 +56,7 @@ def describe_message(message: Message) -> str:
             return f"{kind} t{term} last {last_index}/{last_term}" + (" transfer" if transfer else "")
         case VoteResponse(_, pre_vote, granted):
             return f"{'pre-vote' if pre_vote else 'vote'}-answer t{term} {'granted' if granted else 'refused'}"
-        case AppendRequest(_, prev_index, prev_term, entries, commit):
+        case AppendRequest(_, prev_index, prev_term, commit, entries):
             return f"append t{term} after {prev_index}/{prev_term}: {describe_entries(entries)}, commit {commit}"
         case AppendResponse(_, True, match_index):
             return f"append-answer t{term} match {match_index}"

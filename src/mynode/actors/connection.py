@@ -89,26 +89,22 @@ class FrontConnection:
 
     # --- the node's side ---------------------------------------------------------------------------------------------
 
-    async def put(self, reply: StatementReply, *, more: bool = False) -> None:
+    async def put(self, reply: StatementReply) -> None:
         """Queue a reply; waits while the client does not read. If the client has gone, drop it.
-
-        `more`: another reply follows soon, so the client's task need not wake for this one alone.
 
         A cancellation does not interrupt this wait for a final reply, because every statement needs one.
         """
         try:
             if reply.is_final:
-                await self._put_final(reply, more=more)
+                await self._put_final(reply)
             else:
                 await self._put_part(reply)
         except trio.ClosedResourceError:
             return
 
-    async def _put_final(self, reply: StatementReply, *, more: bool) -> None:
+    async def _put_final(self, reply: StatementReply) -> None:
         try:
             self._replies.send_nowait(reply)
-            if not more:
-                await trio.lowlevel.cancel_shielded_checkpoint()  # Send the reply before the session cleans up.
         except trio.WouldBlock:
             with trio.CancelScope(shield=True):
                 await self._replies.send(reply)

@@ -21,14 +21,13 @@ LAST_BACKOFF_S: Final = 0.25
 async def drive(
     steps: Generator[SessionEffect | Pause, Answer, T],
     perform: Callable[[SessionEffect | Pause], Awaitable[Answer]],
-    error: MyNodeError | None = None,
 ) -> T:
     """Run the steps to their end and return their result. `perform` carries out each effect that they yield.
 
-    If `perform` raises a `MyNodeError`, the step that yielded the effect gets it. `error` is raised in the current step
-    first, for steps that were interrupted.
+    If `perform` raises a `MyNodeError`, the step that yielded the effect gets it.
     """
     answer: Answer = None
+    error: MyNodeError | None = None
     while True:
         try:
             effect = steps.send(answer) if error is None else steps.throw(error)

@@ -104,7 +104,7 @@ class HotLaneActor:
                 return self._head_starts[-1]
             case Propose(command, head_start):
                 deadline = trio.current_time() + LANE_PATIENCE_MS / 1000
-                return await self._access.propose(command, trio.CancelScope(deadline=deadline), head_start)
+                return await self._access.propose(command, Reply(), deadline, head_start)
             case Backoff(attempt):
                 await back_off(attempt, self._random)
                 return None

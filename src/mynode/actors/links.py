@@ -30,7 +30,6 @@ LINGER_S: Final = 10.0
 @dataclass(slots=True)
 class _Link:
     address: Address
-    inbox: Inbox[PeerBatch]
     actor: PeerLinkActor | None
     """None without a transport."""
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
@@ -130,7 +129,7 @@ class PeerLinks:
             link.scope.deadline = trio.current_time() + LINGER_S
         for sent in self.counts:
             sent.update([(peer, type(message).__name__) for message in batch])
-        return link.inbox.post(batch)
+        return link.actor is None or link.actor.post(batch)
 
     def _open(self, peer: NodeId, address: Address) -> _Link:
         link = self._links.get(peer)
@@ -155,7 +154,7 @@ class PeerLinks:
                 random=self._random,
                 displaced=self._displaced,
             )
-        return _Link(address, inbox, actor)
+        return _Link(address, actor)
 
     async def _run_link(self, peer: NodeId, link: _Link) -> None:
         if link.actor is not None:

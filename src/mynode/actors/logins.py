@@ -18,7 +18,6 @@ from __future__ import annotations
 import hmac
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from ipaddress import IPv6Address, ip_address
 from typing import Any, Final, Literal, TypeAlias
@@ -30,6 +29,7 @@ from mynode.actors.ports import SessionPort
 from mynode.base.certificates import user_of
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import InvalidPasswordError, NotProvenError
+from mynode.base.frozen import Frozen
 from mynode.base.scram import SALT_BYTES, Verifier
 from mynode.base.seldom import Seldom
 from mynode.base.sql_errors import InsufficientPrivilegeError
@@ -43,8 +43,7 @@ FAILURE_S: Final = 1.0
 _LOGGED_CHARS: Final = 63
 
 
-@dataclass(frozen=True, slots=True)
-class Caller:
+class Caller(Frozen):
     """What a node knows about a client before it logs in.
 
     Attributes:

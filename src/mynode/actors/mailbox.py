@@ -38,7 +38,7 @@ class Inbox(Generic[T]):
 
         Returns False if the owner has gone, or if no more than `leave` places are free: those are reserved for others.
         """
-        if leave and len(self) >= self._capacity - leave:
+        if leave and self._waiting >= self._capacity - leave:
             return False
         try:
             self._sender.send_nowait(message)
@@ -55,6 +55,8 @@ class Inbox(Generic[T]):
         Raises:
             trio.BrokenResourceError: the owner has gone.
         """
+        if self.post(message):
+            return
         self._waiting += 1
         try:
             await self._sender.send(message)
@@ -65,13 +67,13 @@ class Inbox(Generic[T]):
     async def drain(self, most: int | None = None) -> list[T]:
         """Wait for a message, then take all waiting ones in order, `most` of them at most."""
         batch = [await self._receiver.receive()]
-        receive_nowait = self._receiver.receive_nowait
-        room = self._capacity if most is None else most - 1
-        try:
-            for _ in range(room):
-                batch.append(receive_nowait())
-        except (trio.WouldBlock, trio.EndOfChannel):
-            pass
+        if self._waiting > 1:
+            receive_nowait = self._receiver.receive_nowait
+            try:
+                for _ in range(min(self._waiting, most or self._capacity + 1) - 1):
+                    batch.append(receive_nowait())
+            except (trio.WouldBlock, trio.EndOfChannel):
+                pass  # A sender that waited was cancelled.
         self._waiting -= len(batch)
         return batch
 
@@ -121,16 +123,21 @@ class Reply(Generic[T]):
             trio.lowlevel.reschedule(self._task)
             self._task = None
 
-    async def arrived(self) -> None:
-        """Wait for the answer without taking it. A cancellation marks the request as abandoned."""
+    def interrupt(self) -> None:
+        """Let `arrived` return without an answer, and mark the request as abandoned."""
+        if self._task is not None:
+            trio.lowlevel.reschedule(self._task)
+            self._abort(None)
+
+    async def arrived(self, *, shield: bool = False) -> None:
+        """Wait for the answer without taking it. A cancellation marks the request as abandoned, unless `shield`."""
         if self._answer is None:
             invariant(self._task is None, "one task waits for an answer")
             self._task = trio.lowlevel.current_task()
-            await trio.lowlevel.wait_task_rescheduled(self._abort)
+            await trio.lowlevel.wait_task_rescheduled(_go_on_waiting if shield else self._abort)
 
-    async def wait(self) -> T:
-        """Wait for the answer and return it, or raise it if it is an error. A cancellation marks it as abandoned."""
-        await self.arrived()
+    def take(self) -> T:
+        """Return the answer, which must have arrived, or raise it if it is an error."""
         answer = self._answer
         if isinstance(answer, MyNodeError):
             raise answer
@@ -138,7 +145,16 @@ class Reply(Generic[T]):
             unreachable("a task that was woken has an answer")
         return answer
 
+    async def wait(self) -> T:
+        """Wait for the answer and take it. A cancellation marks the request as abandoned."""
+        await self.arrived()
+        return self.take()
+
     def _abort(self, _raise_cancel: object) -> trio.lowlevel.Abort:
         self._task = None
         self.abandoned = True
         return trio.lowlevel.Abort.SUCCEEDED
+
+
+def _go_on_waiting(_raise_cancel: object) -> trio.lowlevel.Abort:
+    return trio.lowlevel.Abort.FAILED

@@ -9,7 +9,7 @@ import structlog
 import trio
 
 from mynode.actors.mailbox import Inbox
-from mynode.actors.ports import PeerMessage, PeerTransport
+from mynode.actors.ports import PeerMessage, PeerStream, PeerTransport
 from mynode.actors.protocol import RAFT_RESERVED, LinkBroken, PeerBatch, RaftMessage
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError, WrongIncarnationError
@@ -50,8 +50,22 @@ class PeerLinkActor:
         self._displaced = displaced
         self._peer_is_there = trio.Event()
         self._seldom = Seldom(trio.current_time)
+        self._idle_stream: PeerStream | None = None
+        """The open stream, while the actor waits for messages."""
         self.incarnation: Incarnation = ""
         """The peer's incarnation, if the configuration has it."""
+
+    def post(self, batch: PeerBatch) -> bool:
+        """Send messages at once if no others wait, or else queue them. Returns False if the queue is full."""
+        stream = self._idle_stream
+        return (stream is not None and not self._inbox and stream.send_nowait(batch)) or self._inbox.post(batch)
+
+    async def _next_messages(self, stream: PeerStream) -> list[PeerMessage]:
+        self._idle_stream = stream
+        try:
+            return [message for batch in await self._inbox.drain() for message in batch]
+        finally:
+            self._idle_stream = None
 
     def peer_is_there(self) -> None:
         """The peer has connected to this node. If this link is down, reconnect now: an answer may be a vote."""
@@ -69,7 +83,7 @@ class PeerLinkActor:
                     retry_s = FIRST_RETRY_S
                     while True:
                         if not unsent:
-                            unsent = [message for batch in await self._inbox.drain() for message in batch]
+                            unsent = await self._next_messages(stream)
                         await stream.send(unsent)
                         unsent = []
                         is_second_try = False

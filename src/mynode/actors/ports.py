@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
 from mynode.base.address import Address
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, Term
 from mynode.base.measures import Measures
 from mynode.base.versions import FORMAT
@@ -27,8 +27,7 @@ from mynode.session.claims_api import ClaimMessage
 from mynode.session.lane_api import LaneMessage
 
 
-@dataclass(frozen=True, slots=True)
-class NodeIdentity:
+class NodeIdentity(Frozen):
     """A node's id and its cluster. Nodes refuse frames from other clusters, or for other nodes."""
 
     cluster_id: str
@@ -81,8 +80,7 @@ class SessionPort(Protocol):
 # --- status ----------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class PeerStatus:
+class PeerStatus(Frozen):
     """What a node knows about another node. Only a leader knows `match_index`, `lag_entries` and `state`."""
 
     node_id: NodeId
@@ -96,8 +94,7 @@ class PeerStatus:
     """Time since its last message. A follower knows this only for the leader; otherwise None."""
 
 
-@dataclass(frozen=True, slots=True)
-class MemberStatus:
+class MemberStatus(Frozen):
     """A member of the cluster, as a node sees it."""
 
     node_id: NodeId
@@ -110,8 +107,7 @@ class MemberStatus:
     """How many entries of the leader's log it has not acknowledged; None unless the leader answers."""
 
 
-@dataclass(frozen=True, slots=True)
-class Members:
+class Members(Frozen):
     """The cluster's members, and the ids of removed nodes, which are never reused."""
 
     members: tuple[MemberStatus, ...]
@@ -119,8 +115,7 @@ class Members:
     cluster_id: str
 
 
-@dataclass(frozen=True, slots=True)
-class NodeStatus:
+class NodeStatus(Frozen):
     """One node as it sees itself and its cluster."""
 
     node_id: NodeId
@@ -150,11 +145,11 @@ class NodeStatus:
     def fields(self) -> dict[str, object]:
         """The status as JSON has it."""
         return {
-            **{name: getattr(self, name) for name in self.__slots__},
+            **{name: getattr(self, name) for name in self.__struct_fields__},
             "role": self.role.value,
             "leader_address": None if self.leader_address is None else str(self.leader_address),
             "peers": [
-                {name: getattr(peer, name) for name in peer.__slots__} | {"address": str(peer.address)}
+                {name: getattr(peer, name) for name in peer.__struct_fields__} | {"address": str(peer.address)}
                 for peer in self.peers
             ],
         }
@@ -216,15 +211,13 @@ class ClusterPort(Protocol):
 # --- other nodes -----------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class ClockReading:
+class ClockReading(Frozen):
     """The time on the sender's clock, in ms since 1970; see `base.cluster_clock`."""
 
     time_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class PrecedenceRequest:
+class PrecedenceRequest(Frozen):
     """Asks the leader's node to hold back all other proposals that write into these areas; see `actors.precedence`.
 
     Without areas, the proposal no longer needs precedence.
@@ -234,8 +227,7 @@ class PrecedenceRequest:
     areas: Areas
 
 
-@dataclass(frozen=True, slots=True)
-class PrecedenceResponse:
+class PrecedenceResponse(Frozen):
     """The proposal has precedence: no entry after index `after` writes into its areas. 0 refuses the request."""
 
     proposal: ProposalId
@@ -245,15 +237,13 @@ class PrecedenceResponse:
 PrecedenceMessage: TypeAlias = PrecedenceRequest | PrecedenceResponse
 
 
-@dataclass(frozen=True, slots=True)
-class TraceRequest:
+class TraceRequest(Frozen):
     """Asks what the receiver has noted about these traced proposals; see `actors.tracer`."""
 
     proposals: tuple[ProposalId, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class TraceResponse:
+class TraceResponse(Frozen):
     """The notes: proposals, points (`session.tracing.Point`), and times in µs since 1970."""
 
     notes: tuple[tuple[ProposalId, int, int], ...]
@@ -267,8 +257,7 @@ Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
 
 
-@dataclass(frozen=True, slots=True)
-class Hello:
+class Hello(Frozen):
     """The beginning of a stream between two nodes.
 
     Attributes:
@@ -309,6 +298,9 @@ class PeerPort(Protocol):
 
 class PeerStream(Protocol):
     """An open stream to one other node."""
+
+    def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
+        """Send messages in one frame if that needs no waiting. Otherwise send nothing, and return False."""
 
     async def send(self, messages: Sequence[PeerMessage]) -> None:
         """Send messages in one frame. Waits while the peer reads too slowly.

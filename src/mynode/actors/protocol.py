@@ -32,7 +32,6 @@ also at shutdown: an actor that ends answers its open requests and those in its 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
 
 import trio
@@ -40,6 +39,7 @@ import trio
 from mynode.actors.mailbox import Reply
 from mynode.actors.ports import PeerMessage, PrecedenceMessage, Refuse
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId
 from mynode.base.limits import MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
@@ -70,8 +70,7 @@ RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES + RAFT_RESERVED
 # --- to raft ---------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class ProposeAsk:
+class ProposeAsk(Frozen):
     """A session proposes `command`. State_machine answers with its outcome."""
 
     id: ProposalId
@@ -79,23 +78,20 @@ class ProposeAsk:
     reply: Reply[Outcome]
 
 
-@dataclass(frozen=True, slots=True)
-class AbandonProposal:
+class AbandonProposal(Frozen):
     """The session stops waiting for its proposal. Unless the outcome is on its way already, raft answers the proposal's
     `Reply` at once, with an error that says whether the command may still be applied."""
 
     id: ProposalId
 
 
-@dataclass(frozen=True, slots=True)
-class ReadAsk:
+class ReadAsk(Frozen):
     """A session needs a view that includes every write acknowledged so far on any node. State_machine answers."""
 
     reply: Reply[ReadView]
 
 
-@dataclass(frozen=True, slots=True)
-class FromPeer:
+class FromPeer(Frozen):
     """Messages from another node. `refuse` closes its stream, for messages that no correct node sends."""
 
     sender: NodeId
@@ -103,8 +99,7 @@ class FromPeer:
     refuse: Refuse
 
 
-@dataclass(frozen=True, slots=True)
-class PrecedenceAsk:
+class PrecedenceAsk(Frozen):
     """A transaction that failed validation asks for precedence in these areas, for the proposal with this id.
 
     When it has precedence, the answer is the log's last index, which the transaction's view must include; 0 refuses it.
@@ -116,46 +111,40 @@ class PrecedenceAsk:
     reply: Reply[LogIndex] | None
 
 
-@dataclass(frozen=True, slots=True)
-class PrecedenceFromPeer:
+class PrecedenceFromPeer(Frozen):
     """A message about precedence from another node."""
 
     sender: NodeId
     message: PrecedenceMessage
 
 
-@dataclass(frozen=True, slots=True)
-class ClaimAsk:
+class ClaimAsk(Frozen):
     """Claim rows for a transaction; answered when it has them or cannot get them. Without `reply`, give them back."""
 
     request: ClaimRequest
     reply: Reply[ClaimResponse] | None
 
 
-@dataclass(frozen=True, slots=True)
-class ClaimFromPeer:
+class ClaimFromPeer(Frozen):
     """Another node's message about claims."""
 
     sender: NodeId
     message: ClaimMessage
 
 
-@dataclass(frozen=True, slots=True)
-class LinkBroken:
+class LinkBroken(Frozen):
     """The link to the peer broke: messages on their way may be lost."""
 
     peer: NodeId
 
 
-@dataclass(frozen=True, slots=True)
-class PersistDone:
+class PersistDone(Frozen):
     """From log_store: the `AppendPersists` that ends with this number is durable."""
 
     number: int
 
 
-@dataclass(frozen=True, slots=True)
-class LoadDone:
+class LoadDone(Frozen):
     """From log_store: the entries for the `Load` with this generation."""
 
     generation: int
@@ -163,40 +152,34 @@ class LoadDone:
     entries: tuple[Entry, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class DiskFull:
+class DiskFull(Frozen):
     """From log_store: the disk is full, so an append is waiting; or, if not `is_full`, there is space again."""
 
     is_full: bool
 
 
-@dataclass(frozen=True, slots=True)
-class CheckpointDone:
+class CheckpointDone(Frozen):
     """From checkpointer: the state up to `index` is durable. This node needs the log only after `log_needed_after`."""
 
     index: LogIndex
     log_needed_after: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
-class Applied:
+class Applied(Frozen):
     """From state_machine: the answer to an `ApplyEntries` with `tell`, once everything up to it is applied."""
 
 
-@dataclass(frozen=True, slots=True)
-class TickNow:
+class TickNow(Frozen):
     """From the ticker: `limits.TICK_MS` have passed. At most one waits in raft's inbox."""
 
 
-@dataclass(frozen=True, slots=True)
-class RaftStatusAsk:
+class RaftStatusAsk(Frozen):
     """Answered with the status of the Raft core."""
 
     reply: Reply[RaftStatus]
 
 
-@dataclass(frozen=True, slots=True)
-class TransferAsk:
+class TransferAsk(Frozen):
     """An operator, or this node because it stops, hands leadership to `to`, or to the best voter if None.
 
     Answered with the new leader.
@@ -206,8 +189,7 @@ class TransferAsk:
     reply: Reply[NodeId]
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeAsk:
+class ChangeAsk(Frozen):
     """An operator changes the members. Answered with the new configuration once it is committed."""
 
     id: ProposalId
@@ -246,15 +228,13 @@ RaftMessage: TypeAlias = (
 # --- to log_store ----------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class AppendPersists:
+class AppendPersists(Frozen):
     """From raft: write these, at least one, with one fsync. Raft sends the next after `PersistDone` for this one."""
 
     persists: tuple[Persist, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class LogStatus:
+class LogStatus(Frozen):
     """The raft log on disk: its first and last index, and its size."""
 
     first_index: LogIndex
@@ -263,15 +243,13 @@ class LogStatus:
     is_disk_full: bool
 
 
-@dataclass(frozen=True, slots=True)
-class LogStatusAsk:
+class LogStatusAsk(Frozen):
     """Answered with the status of the raft log."""
 
     reply: Reply[LogStatus]
 
 
-@dataclass(frozen=True, slots=True)
-class CutLog:
+class CutLog(Frozen):
     """From raft: delete entries before `first_wanted` or, if the log exceeds `limits.MAX_LOG_BYTES`, before
     `first_kept`.
 
@@ -282,8 +260,7 @@ class CutLog:
     first_kept: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
-class FinishInstall:
+class FinishInstall(Frozen):
     """From checkpointer: call `finish`, which replaces the log by a snapshot, then set `done`."""
 
     finish: Callable[[RaftLog], object]
@@ -302,8 +279,7 @@ PagesMessage: TypeAlias = LoadSnapshot | StoreSnapshotChunk | InstallSnapshot
 # --- to state_machine ------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class ApplyEntries:
+class ApplyEntries(Frozen):
     """From raft: apply these entries in order. `replies` are their waiting proposers, by index. `tell` asks for an
     `Applied`."""
 
@@ -312,38 +288,33 @@ class ApplyEntries:
     tell: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class OpenViews:
+class OpenViews(Frozen):
     """Answer all replies with the newest view, once entry `at_least` is applied."""
 
     at_least: LogIndex
     replies: tuple[Reply[ReadView], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class RefuseViews:
+class RefuseViews(Frozen):
     """From raft: answer all readers that wait for a newer state with this error, as that state will not come soon."""
 
     error: MyNodeError
 
 
-@dataclass(frozen=True, slots=True)
-class MachineStatusAsk:
+class MachineStatusAsk(Frozen):
     """Answered with the status of the state machine."""
 
     reply: Reply[MachineStatus]
 
 
-@dataclass(frozen=True, slots=True)
-class ReplaceMachine:
+class ReplaceMachine(Frozen):
     """From checkpointer: a snapshot was installed. Continue with this machine, which uses it, and set `done`."""
 
     machine: Machine
     done: trio.Event
 
 
-@dataclass(frozen=True, slots=True)
-class BeginCheckpoint:
+class BeginCheckpoint(Frozen):
     """From checkpointer: call `begin` while no entry is partly applied, then set `done`."""
 
     begin: Callable[[], None]
@@ -356,16 +327,14 @@ StateMessage: TypeAlias = ApplyEntries | OpenViews | RefuseViews | MachineStatus
 # --- to lane_router and hot_lane -------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class LaneAsk:
+class LaneAsk(Frozen):
     """A session wants its statement to run in the hot lane on the leader's node. It waits for a limited time."""
 
     request: StatementRequest
     reply: Reply[LaneAnswer]
 
 
-@dataclass(frozen=True, slots=True)
-class LaneFromPeer:
+class LaneFromPeer(Frozen):
     """Messages from another node about hot lanes: statements for this node's lane, or answers from that node's."""
 
     sender: NodeId
@@ -375,16 +344,14 @@ class LaneFromPeer:
 RouterMessage: TypeAlias = LaneAsk | LaneFromPeer
 
 
-@dataclass(frozen=True, slots=True)
-class PeerAsk:
+class PeerAsk(Frozen):
     """The request with this number from another node, which waits for an answer."""
 
     peer: NodeId
     number: int
 
 
-@dataclass(frozen=True, slots=True)
-class LaneTask:
+class LaneTask(Frozen):
     """From lane_router: run this statement, and answer `asker`."""
 
     request: StatementRequest
@@ -407,7 +374,7 @@ class Connection(Protocol):
     def user(self) -> str:
         """Who has logged in."""
 
-    async def put(self, reply: StatementReply, *, more: bool = False) -> None:
+    async def put(self, reply: StatementReply) -> None:
         """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
@@ -420,16 +387,14 @@ class Connection(Protocol):
         """Accept no more replies."""
 
 
-@dataclass(frozen=True, slots=True)
-class Submit:
+class Submit(Frozen):
     """Requests from a connection, the first of which opens a session."""
 
     connection: Connection
     requests: tuple[SessionRequest, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Disconnect:
+class Disconnect(Frozen):
     """Wakes rpc_front to close the sessions of connections that have ended, of which it has a list.
 
     May be dropped if the inbox is full, because then rpc_front wakes anyway.

@@ -175,7 +175,8 @@ class RaftActor:
                 self._precedence.grant(lambda: self._core.status().last_index)
                 self._answer_abandoned(abandoned, effects)
                 await self._carry_out(effects)
-                more_committed = effects.more_committed
+                if more_committed := effects.more_committed:
+                    await trio.lowlevel.checkpoint()
         finally:
             self._refuse_all()
 
@@ -201,7 +202,7 @@ class RaftActor:
             match message:
                 case FromPeer(sender, messages, refuse):
                     self._streams[sender] = refuse
-                    steps.extend(events.Receive(sender, each) for each in messages)
+                    steps += [events.Receive(sender, each) for each in messages]
                 case ProposeAsk(reply=reply) if self._is_disk_full:
                     reply.answer(_disk_full())
                 case ProposeAsk(id_, command, reply):
@@ -246,7 +247,7 @@ class RaftActor:
             steps.append(events.DeliveryPaused(self._delivery_paused))
         if proposals:
             steps.append(events.Propose(tuple(proposals)))
-        steps.extend(events.CancelProposal(id_) for id_ in abandoned)
+        steps += map(events.CancelProposal, abandoned)
         if readers:
             self._readers[self._next_token] = readers
             steps.append(events.ReadIndex(self._next_token))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from typing import Protocol, TypeAlias, assert_never
 
 import trio
@@ -14,6 +13,7 @@ from mynode.actors.mailbox import Inbox
 from mynode.actors.protocol import Connection, Disconnect, FrontMessage, Submit
 from mynode.actors.sql_session import SqlSessionActor
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
 from mynode.relation.roles import ALWAYS, SUPERUSER, Roles
@@ -38,8 +38,7 @@ async def no_roles(_: bool) -> Roles:
     return {role.name: role for role in ALWAYS}
 
 
-@dataclass(frozen=True, slots=True)
-class _OpenSession:
+class _OpenSession(Frozen):
     actor: SqlSessionActor
     inbox: Inbox[StatementRequest]
 

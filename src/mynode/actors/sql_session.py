@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
 from math import inf
 from random import Random
 from typing import Final, assert_never
@@ -12,6 +11,7 @@ from typing import Final, assert_never
 import structlog
 import trio
 
+from mynode.actors.alarms import Alarms
 from mynode.actors.driving import back_off, drive
 from mynode.actors.health import Health, Trouble
 from mynode.actors.mailbox import Inbox, Reply
@@ -28,6 +28,7 @@ from mynode.base.errors import (
     QueryCanceledError,
     ShuttingDownError,
 )
+from mynode.base.frozen import Frozen
 from mynode.base.ids import ProposalId
 from mynode.base.limits import (
     DEFAULT_STATEMENT_TIMEOUT_S,
@@ -74,10 +75,10 @@ _WAITS: Final[Mapping[type, str]] = {
 }
 """What a slow statement has waited for, in the log. The rest are other statements."""
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
+"""A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
 
 
-@dataclass(frozen=True, slots=True)
-class Timeouts:
+class Timeouts(Frozen):
     """The node's time limits, in seconds.
 
     Attributes:
@@ -120,6 +121,7 @@ class SqlSessionActor:
         random: Random,
         timeouts: Timeouts,
         turns: Turns,
+        alarms: Alarms,
         health: Health,
         tracer: Tracer,
     ) -> None:
@@ -131,6 +133,7 @@ class SqlSessionActor:
         self._random = random
         self._timeouts = timeouts
         self._turns = turns
+        self._alarms = alarms
         self._health = health
         self._tracer = tracer
         self._seat: Seat | None = None
@@ -149,12 +152,13 @@ class SqlSessionActor:
         """What the last final reply said: how many rows, or which error."""
         self._waits: Counter[str] = Counter()
         """How many ms the statement has waited, by the name of the effect; only if slow statements are logged."""
-        self._more_wait = False
-        """Whether another statement runs directly after this one."""
         self._unwanted = 0
         self._client_ms = 0
         self._limit_ms = inf
-        self._scope = trio.CancelScope()
+        self._is_interrupted = False
+        """Whether the running statement must end. One effect fails then; those that clean up after it do not."""
+        self._stop_waiting: Callable[[], None] | None = None
+        """Ends the wait of the current effect."""
         self._started = 0.0
         self._view_deadline = inf
         self._current: SessionEffect | Pause | None = None
@@ -168,9 +172,14 @@ class SqlSessionActor:
         """Cancel the statement `sequence`, whether it runs or waits. Does nothing if it has ended."""
         if self._running == sequence:
             self._cancelled_by_client = True
-            self._scope.cancel()
+            self._interrupt()
         elif sequence > self._newest:
             self._unwanted = sequence
+
+    def _interrupt(self) -> None:
+        self._is_interrupted = True
+        if self._stop_waiting is not None:
+            self._stop_waiting()
 
     def _end_for_memory(self) -> bool:
         """See `Seat.end`."""
@@ -179,7 +188,7 @@ class SqlSessionActor:
             self._idle.cancel()
         elif isinstance(self._current, Emit) and not self._current.reply.is_final:
             self._is_out_of_memory = True
-            self._scope.cancel()
+            self._interrupt()
         return self._is_out_of_memory
 
     @property
@@ -205,7 +214,7 @@ class SqlSessionActor:
         """Cancel the running statement, because the node or the session ends. Returns the waiting requests."""
         left = self._inbox.close()
         self._stopping = True
-        self._scope.cancel()
+        self._interrupt()
         return left
 
     # --- the loop ----------------------------------------------------------------------------------------------------
@@ -218,9 +227,8 @@ class SqlSessionActor:
         )
         try:
             while True:
-                requests = await self._next_requests()
+                requests = await (self._requests_in_time() if self._session.is_holding else self._inbox.drain())
                 for request in requests:
-                    self._more_wait = request is not requests[-1]
                     if self._is_drained:
                         self._connection.refuse(request, ShuttingDownError.of_node())
                     elif request.runs_ahead and self._succeeded != request.sequence - 1:
@@ -238,10 +246,8 @@ class SqlSessionActor:
                 self._seat.rest(0)
                 self._turns.leave(self._seat)
 
-    async def _next_requests(self) -> list[StatementRequest]:
+    async def _requests_in_time(self) -> list[StatementRequest]:
         """Wait for requests. Meanwhile an open transaction may have to release its view, or may be rolled back."""
-        if not self._session.is_holding:
-            return await self._inbox.drain()
         idle_since = trio.current_time()
         while True:
             if self._is_out_of_memory:
@@ -268,25 +274,17 @@ class SqlSessionActor:
         self._current = None
         self._waits.clear()
         self._rows, self._sqlstate = 0, None
-        has_begun = False
+        self._cancelled_by_client = request.sequence == self._unwanted
+        self._is_interrupted = self._stopping or self._cancelled_by_client or not request.timeout_ms
         steps = paced(self._session.execute(request))
         if not self._session.holds_view:
             self._view_deadline = inf
+        self._set_deadline()
         try:
-            with trio.CancelScope(deadline=min(self._deadline, self._view_deadline)) as scope:
-                self._scope = scope
-                self._cancelled_by_client = request.sequence == self._unwanted
-                if self._stopping or self._cancelled_by_client:
-                    scope.cancel()
-                if self._turns.is_busy():
-                    self._seat = self._seat or Seat(self._end_for_memory)
-                    await self._turns.begin(self._seat)
-                has_begun = True
+            if self._turns.is_busy() and not await self._gets_first_turn():
+                self._connection.refuse(request, self._why_interrupted())
+            else:
                 await drive(steps, self._perform if self._timeouts.logged_s == inf else self._perform_timed)
-            if scope.cancelled_caught and has_begun:
-                await drive(steps, self._perform, self._why_interrupted(request))
-            elif scope.cancelled_caught:
-                self._connection.refuse(request, self._why_interrupted(request))
         except Exception as error:
             log.exception("internal error", sql=masked(request.sql))
             failure = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
@@ -295,6 +293,8 @@ class SqlSessionActor:
                 StatementReply(request.session_id, request.sequence, 0, error=info, transaction=status)
             )
         finally:
+            self._alarms.clear(self._interrupt)
+            self._stop_waiting = None
             steps.close()
             while self._head_starts:
                 self._access.give_up(self._head_starts.pop())
@@ -303,10 +303,23 @@ class SqlSessionActor:
             self._session.ended(seconds, self._rows, self._sqlstate)
             if seconds >= self._timeouts.logged_s:
                 self._log_slow(seconds)
-            if not self.is_in_transaction:
+            if self._claimant is not None and not self.is_in_transaction:
                 self._give_claims_back()
             self._give_back()
             self._cancelled_by_client = False
+
+    async def _gets_first_turn(self) -> bool:
+        self._seat = self._seat or Seat(self._end_for_memory)
+        with self._until_interrupted() as scope:
+            await self._turns.begin(self._seat)
+        return not scope.cancelled_caught
+
+    def _until_interrupted(self) -> trio.CancelScope:
+        scope = trio.CancelScope()
+        self._stop_waiting = scope.cancel
+        if self._is_interrupted:
+            scope.cancel()
+        return scope
 
     async def _perform_timed(self, effect: SessionEffect | Pause) -> Answer:
         began = trio.current_time()
@@ -338,16 +351,14 @@ class SqlSessionActor:
         return self._started + min(self._client_ms, self._limit_ms) / 1000
 
     def _set_deadline(self) -> None:
-        deadline = min(self._deadline, self._view_deadline)
-        if deadline != self._scope.deadline:  # setting it takes longer than comparing
-            self._scope.deadline = deadline
+        self._alarms.set(self._interrupt, min(self._deadline, self._view_deadline))
 
     def _took_view(self, view: ReadView) -> ReadView:
         self._view_deadline = trio.current_time() + self._timeouts.view_s
         self._set_deadline()
         return view
 
-    def _why_interrupted(self, request: StatementRequest) -> MyNodeError:
+    def _why_interrupted(self) -> MyNodeError:
         if isinstance(self._current, RunInLane):
             return OutcomeUnknownError(
                 "the write was not confirmed in time and may still be applied",
@@ -361,10 +372,10 @@ class SqlSessionActor:
             return ShuttingDownError.of_node()
         if self._view_deadline <= self._deadline:
             return view_too_old()
-        if self._limit_ms < request.timeout_ms:
+        if self._limit_ms < self._client_ms:
             limit = f"{self._limit_ms:g} ms"
             return QueryCanceledError(f"canceling statement due to statement timeout: not done in {limit}")
-        waited = f"within {request.timeout_ms / 1000:g} s"
+        waited = f"within {self._client_ms / 1000:g} s"
         if isinstance(self._current, OpenFreshView):
             return NoQuorumError(
                 f"no quorum: the leader could not be confirmed {waited}",
@@ -373,12 +384,51 @@ class SqlSessionActor:
         return QueryCanceledError(f"canceling statement due to statement timeout: not done {waited}")
 
     async def _perform(self, effect: SessionEffect | Pause) -> Answer:
+        """Carry out an effect. The usual ones need no cancel scope, which would take as long as they do."""
         self._current = effect
         if self._seat is not None and not isinstance(effect, Pause):
             self._turns.leave(self._seat)
         match effect:
-            case OpenFreshView():
-                return self._took_view(await self._access.open_fresh_view())
+            case Emit(reply) if reply.is_final:
+                self._note_end(reply)
+                await self._connection.put(reply)
+                return None
+            case OpenFreshView() if not self._is_interrupted:
+                fresh = self._access.ask_fresh_view()
+                self._stop_waiting = fresh.interrupt
+                await fresh.arrived()
+                if fresh.is_answered:
+                    return self._took_view(fresh.take())
+            case OpenView(at_least) if (view := self._access.newest_view).version >= at_least:
+                return self._took_view(view)
+            case Propose() if not self._is_interrupted and (now := trio.current_time()) < self._deadline:
+                outcome: Reply[Outcome] = Reply()
+                self._stop_waiting = outcome.interrupt
+                settled = await self._access.propose(
+                    effect.command, outcome, now + OUTCOME_PATIENCE_S, effect.head_start, effect.trace
+                )
+                if not (self._is_interrupted and isinstance(settled, Conflicted)):
+                    return settled
+            case _ if not isinstance(effect, OpenFreshView | Propose):
+                with self._until_interrupted():
+                    return await self._wait_for(effect)
+        self._alarms.clear(self._interrupt)
+        self._is_interrupted = False
+        raise self._why_interrupted()
+
+    def _note_end(self, reply: StatementReply) -> None:
+        if reply.completion is not None:
+            self._succeeded = reply.sequence
+            self._rows = max(0, reply.completion.rows_affected)
+        elif reply.error is not None:
+            self._sqlstate = reply.error.sqlstate
+            if self._sqlstate == CorruptionError.sqlstate:
+                self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
+
+    async def _wait_for(
+        self, effect: OpenView | GoFirst | CollectMarks | RunInLane | Claim | Emit | Limit | Pause | Backoff
+    ) -> Answer:
+        match effect:
             case OpenView(at_least):
                 return self._took_view(await self._access.open_view(at_least))
             case GoFirst(areas):
@@ -386,8 +436,6 @@ class SqlSessionActor:
                 self._head_starts.append(head_start)
                 self._took_view(head_start.view)
                 return head_start
-            case Propose():
-                return await self._propose(effect)
             case CollectMarks(proposals):
                 return await self._tracer.collect(proposals)
             case RunInLane(request):
@@ -395,14 +443,7 @@ class SqlSessionActor:
             case Claim():
                 return await self._claim(effect)
             case Emit(reply):
-                if reply.completion is not None:
-                    self._succeeded = reply.sequence
-                    self._rows = max(0, reply.completion.rows_affected)
-                elif reply.error is not None:
-                    self._sqlstate = reply.error.sqlstate
-                if self._sqlstate == CorruptionError.sqlstate and reply.error is not None:
-                    self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
-                await self._connection.put(reply, more=self._more_wait)
+                await self._connection.put(reply)
             case Limit(timeout_ms):
                 self._limit_ms = timeout_ms or inf
                 self._set_deadline()
@@ -431,24 +472,6 @@ class SqlSessionActor:
         if self._claimant is not None:
             self._access.give_back(self._claimant)
             self._claimant = None
-
-    async def _propose(self, proposal: Propose) -> Outcome:
-        """Propose a command and wait for its outcome, for `OUTCOME_PATIENCE_S` at most even if the deadline is later.
-
-        A statement may compute for a long time, but a cluster that does not answer for that long has no quorum. If the
-        wait ends early, raft still decides what is known about the proposal.
-        """
-        await trio.lowlevel.checkpoint_if_cancelled()
-        statement = self._scope
-        self._scope = trio.CancelScope(deadline=min(self._deadline, trio.current_time() + OUTCOME_PATIENCE_S))
-        try:
-            settled = await self._access.propose(proposal.command, self._scope, proposal.head_start, proposal.trace)
-        finally:
-            self._scope = statement
-        if isinstance(settled, Conflicted) and (self._cancelled_by_client or self._stopping):
-            statement.cancel()  # So far only the inner scope was cancelled; the statement must not be tried again.
-            await trio.lowlevel.checkpoint_if_cancelled()
-        return settled
 
     async def _run_in_lane(self, request: StatementRequest) -> LaneAnswer:
         reply: Reply[LaneAnswer] = Reply()

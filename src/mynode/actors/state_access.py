@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable
+from math import inf
 from random import Random
 from typing import Final
 
 import trio
 
+from mynode.actors.alarms import Alarms
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.newest_view import NewestView
 from mynode.actors.protocol import (
@@ -35,6 +37,8 @@ from mynode.session.effects import HeadStart
 
 CLAIM_REPEATED_S: Final = 1.0
 """An unanswered claim is sent again after this time."""
+HURRY_INTERVAL_S: Final = 0.25
+"""A node that waits for entries asks for a read index this often. That tells a busy leader to send them at once."""
 
 
 class ProposalIds:
@@ -61,6 +65,7 @@ class StateAccess:
         proposal_ids: ProposalIds,
         measures: Measures,
         all_read: Callable[[int], bool],
+        alarms: Alarms,
     ) -> None:
         """`all_read` says whether all members read this format of the log (`base.versions`)."""
         self._raft = raft
@@ -69,6 +74,8 @@ class StateAccess:
         self._proposal_ids = proposal_ids
         self._commits = measures.commits
         self._all_read = all_read
+        self._alarms = alarms
+        self._hurried_s = -inf
 
     @property
     def newest_view(self) -> ReadView:
@@ -79,15 +86,22 @@ class StateAccess:
         """The newest view of this node, once it has applied `at_least`."""
         if (view := self._newest.at_least(at_least)) is not None:
             return view
+        if trio.current_time() - self._hurried_s > HURRY_INTERVAL_S:
+            self._hurried_s = trio.current_time()
+            self._raft.post(ReadAsk(Reply()), leave=RAFT_RESERVED)
         local: Reply[ReadView] = Reply()
         await self._state_machine.send(OpenViews(at_least, (local,)))
         return await local.wait()
 
     async def open_fresh_view(self) -> ReadView:
         """A view that includes every write acknowledged so far on any node."""
+        return await self.ask_fresh_view().wait()
+
+    def ask_fresh_view(self) -> Reply[ReadView]:
+        """Like `open_fresh_view`, but the caller waits for the reply."""
         fresh: Reply[ReadView] = Reply()
         self._ask_raft(ReadAsk(fresh))
-        return await fresh.wait()
+        return fresh
 
     async def go_first(self, areas: Areas, patience_ms: int) -> HeadStart:
         """Wait up to `patience_ms` for precedence in these areas, and open a view. The caller later calls `give_up`."""
@@ -128,32 +142,33 @@ class StateAccess:
     async def propose(
         self,
         command: Command,
-        patience: trio.CancelScope,
+        outcome: Reply[Outcome],
+        deadline: float,
         head_start: HeadStart | None = None,
         trace: ProposalId | None = None,
     ) -> Outcome:
         """Propose a command and return its outcome.
 
-        Only `patience`, a scope that is not entered yet, can end the wait. Raft is then told to abandon the proposal,
-        and answers with the outcome after all, or with an error that says what is known.
+        `outcome` is a new reply. Only its `interrupt`, or the deadline, can end the wait. Raft is then told to abandon
+        the proposal, and answers with the outcome after all, or with an error that says what is known.
         """
         if isinstance(command, PartCommand) and not self._all_read(PARTS_FORMAT):
             raise OperationRefusedError(
                 "a transaction of this size needs a newer version of MyNode on all nodes",
                 hint="Upgrade the other nodes, or split the transaction into smaller ones.",
             )
-        outcome: Reply[Outcome] = Reply()
         began = trio.current_time()
         id_ = trace or (self._proposal_ids.next() if head_start is None else head_start.proposal)
         self._ask_raft(ProposeAsk(id_, encode_command(command), outcome))
-        with trio.CancelScope(shield=True):
-            with patience:
-                await outcome.arrived()
-            if not outcome.is_answered:
-                self._raft.post(AbandonProposal(id_))  # This always fits; see RAFT_RESERVED.
-            await outcome.arrived()
+        self._alarms.set(outcome.interrupt, deadline)
+        await outcome.arrived(shield=True)
+        self._alarms.clear(outcome.interrupt)
+        if not outcome.is_answered:
+            self._raft.post(AbandonProposal(id_))  # This always fits; see RAFT_RESERVED.
+            while not outcome.is_answered:
+                await outcome.arrived(shield=True)
         self._commits.add(trio.current_time() - began)
-        return await outcome.wait()
+        return outcome.take()
 
     def _ask_raft(self, ask: ReadAsk | ProposeAsk | PrecedenceAsk | ClaimAsk) -> None:
         if not self._raft.post(ask, leave=RAFT_RESERVED):

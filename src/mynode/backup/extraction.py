@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
 from mynode.backup.format import RANGE_BYTES, End, Records, Unchanged, encode_block
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree
@@ -14,8 +14,7 @@ _RANGES_AT_ONCE = 1_000
 """How many unchanged ranges one block names."""
 
 
-@dataclass(frozen=True, slots=True)
-class KnownRanges:
+class KnownRanges(Frozen):
     """Consecutive ranges of the last backup: where they begin, how many records each had, and where the last one ends
     (None: there is no other)."""
 

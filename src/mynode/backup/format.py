@@ -37,13 +37,13 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import BinaryIO, Final, TypeAlias
 
 import google_crc32c
 import msgpack
 
 from mynode.base.errors import ConfigError, CorruptionError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import KIB, MAX_REQUEST_FRAME_BYTES
 from mynode.storage.nodes import Record
@@ -55,8 +55,7 @@ _HEADER: Final = struct.Struct("<II")
 _LENGTH: Final = struct.Struct("<I")
 
 
-@dataclass(frozen=True, slots=True)
-class Title:
+class Title(Frozen):
     """What a backup is: the state of a cluster at one version.
 
     `id` identifies the file's content. `base_id` and `base_name` are those of the backup that this one continues; None
@@ -71,8 +70,7 @@ class Title:
     base_name: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Records:
+class Records(Frozen):
     """All records of one range, in key order."""
 
     low: bytes
@@ -80,16 +78,14 @@ class Records:
     records: Sequence[Record]
 
 
-@dataclass(frozen=True, slots=True)
-class Unchanged:
+class Unchanged(Frozen):
     """Consecutive ranges that are as in the backup before: where they begin, and how many records each has."""
 
     lows: Sequence[bytes]
     counts: Sequence[int]
 
 
-@dataclass(frozen=True, slots=True)
-class End:
+class End(Frozen):
     """The end of a complete backup. `count` is the number of all its records."""
 
     count: int
@@ -101,7 +97,7 @@ _KINDS: Final[tuple[type[Block], ...]] = (Title, Records, Unchanged, End)
 
 def encode_block(number: int, block: Block) -> bytes:
     """The bytes of the block with this number."""
-    fields = [getattr(block, name) for name in type(block).__slots__]
+    fields = [getattr(block, name) for name in type(block).__struct_fields__]
     content: bytes = msgpack.packb([_KINDS.index(type(block)), *fields])
     rest = _LENGTH.pack(len(content)) + content
     return _LENGTH.pack(google_crc32c.extend(number, rest)) + rest

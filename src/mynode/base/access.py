@@ -24,6 +24,7 @@ from urllib.parse import parse_qsl
 from mynode.base.address import Address, parse_addresses
 from mynode.base.certificates import Certificates
 from mynode.base.errors import ConfigError
+from mynode.base.frozen import Frozen
 
 OPTIONS: Final = ("ca", "cert", "key", "user", "password")
 
@@ -57,8 +58,7 @@ def read_credentials(header: str) -> tuple[str | None, str]:
 PLAIN: Final = Access()
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
+class Target(Frozen):
     """The addresses of some of a cluster's nodes, and how to get in."""
 
     addresses: tuple[Address, ...]

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from ipaddress import ip_address
 
 from mynode.base.errors import ConfigError
+from mynode.base.frozen import Frozen
 
 
-@dataclass(frozen=True, slots=True)
-class Address:
+class Address(Frozen):
     """A host name or IP address and a TCP port, 1 to 65,535."""
 
     host: str

@@ -38,6 +38,7 @@ from pathlib import Path
 from typing import Final
 
 from mynode.base.errors import ConfigError, NotProvenError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 
 TOKEN_FILE: Final = "cluster-token"
@@ -49,8 +50,7 @@ _MIN_CHARS: Final = 32
 _WHERE_IT_IS: Final = "MYNODE_CLUSTER_TOKEN_FILE names its file; `mynode cluster` keeps it beside the nodes' data."
 
 
-@dataclass(frozen=True, slots=True)
-class Greeting:
+class Greeting(Frozen):
     """What a caller and a node exchange before the call; see the table above."""
 
     asked: bytes

@@ -63,16 +63,20 @@ class RealFile:
 
     def write(self, offset: int, data: bytes) -> None:
         fd = self._open_fd()
-        with _typed_errors("write", self._name):
+        try:
             write_fully(lambda at, rest: os.pwrite(fd, rest, at), offset, data)
+        except OSError as error:
+            raise disk_error(error, "write", self._name) from error
 
     def truncate(self, length: int) -> None:
         with _typed_errors("truncate", self._name):
             os.ftruncate(self._open_fd(), length)
 
     def sync(self) -> None:
-        with _typed_errors("sync", self._name):
+        try:
             _sync_data(self._open_fd())
+        except OSError as error:
+            raise disk_error(error, "sync", self._name) from error
 
     def close(self) -> None:
         if self._fd is not None:

@@ -12,8 +12,9 @@ Errors caused by a statement's text, types or data are in `sql_errors`. `remote_
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TypeVar
+
+from mynode.base.frozen import Frozen
 
 E = TypeVar("E", bound=Exception)
 
@@ -28,8 +29,7 @@ def without_init(cls: type[E], args: tuple[object, ...]) -> E:
     return cls.__new__(cls, *args)
 
 
-@dataclass(frozen=True, slots=True)
-class ErrorSubject:
+class ErrorSubject(Frozen):
     """The database objects that an error is about, by name.
 
     Programs look here to learn which constraint was violated; PostgreSQL's clients call it the error's diagnostics.

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from typing import Final, TypeAlias
+from typing import Annotated, Final, TypeAlias
+
+from msgspec import Meta
+
+Natural: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
+"""An integer whose range is checked when a message is decoded."""
 
 NodeId: TypeAlias = int
 """A node's id in its cluster, 1 to 65,535."""
 
-Term: TypeAlias = int
+Term: TypeAlias = Natural
 """A Raft term, from 1; 0 before the first election."""
 
-LogIndex: TypeAlias = int
+LogIndex: TypeAlias = Natural
 """The index of an entry in the raft log, from 1; 0 means "before the first entry"."""
 
-Version: TypeAlias = int
+Version: TypeAlias = Natural
 """The log index of the entry that wrote a record. A read view at version v sees the records of versions up to v."""
 
 Incarnation: TypeAlias = str

@@ -16,13 +16,13 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from itertools import chain, count, islice
 from time import perf_counter
 from typing import Any, Final, NoReturn, TypeVar
 
 from greenlet import GreenletExit, getcurrent, greenlet
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 
 Effect = TypeVar("Effect")
@@ -35,8 +35,8 @@ TURN_S: Final = 0.002
 _MOST_AT_ONCE: Final = 16
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
-_MOST_IDLE: Final = 16
-"""How many idle workers a thread keeps. It needs more than one only while statements are paused."""
+_MOST_IDLE: Final = 256
+"""How many idle workers a thread keeps. Each running statement needs one, and a new one maps memory for its stack."""
 
 
 class _Clock:
@@ -60,8 +60,7 @@ class _Clock:
 _clock: Final = _Clock()
 
 
-@dataclass(frozen=True, slots=True)
-class Pause:
+class Pause(Frozen):
     """The effect that lets other tasks run. Its answer is None."""
 
 

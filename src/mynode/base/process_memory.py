@@ -10,6 +10,7 @@ from typing import Final, Protocol
 from mynode.base.limits import KIB
 
 _ROOT: Final = Path("/")
+_M_TRIM_THRESHOLD: Final = -1
 _M_MMAP_THRESHOLD: Final = -3
 _LARGE_BLOCK_BYTES: Final = 512 * KIB
 """Larger than buffers for the network, which would otherwise cost two system calls each."""
@@ -87,6 +88,7 @@ class LinuxMemory:
         set_option = getattr(library, "mallopt", None)
         if set_option is not None:
             set_option(_M_MMAP_THRESHOLD, _LARGE_BLOCK_BYTES)
+            set_option(_M_TRIM_THRESHOLD, 2 * _LARGE_BLOCK_BYTES)
 
     def taken_bytes(self) -> int:
         return int(os.pread(self._file, 100, 0).split()[1]) * self._page_bytes

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import sys
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
 from random import Random
 from typing import TextIO
 
@@ -13,6 +12,7 @@ import trio
 
 from mynode.base.errors import ConfigError, ConnectionFailedError
 from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
+from mynode.base.frozen import Frozen
 from mynode.bench.runner import Runner, Tally
 from mynode.bench.shared_rows import IncrementWorkload, TransferWorkload
 from mynode.bench.workload import ReadWorkload, Workload, WriteWorkload
@@ -26,8 +26,7 @@ WORKLOADS: dict[str, type[Workload]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class BenchOptions:
+class BenchOptions(Frozen):
     """The command line's options. At most one of `seconds` and `count` is given; `rows` None uses the default."""
 
     workload: str

@@ -241,6 +241,9 @@ class Client:
 
     async def _leased(self, deadline: float) -> Session:
         """An idle session, a new one, or the next to become idle; raises `NodeBusyError` at the deadline."""
+        self._nodes.check_open()
+        if self._idle:
+            return self._idle.pop()
         with self._nodes.call_until(deadline):
             while not self._idle:
                 if self._session_count < self._nodes.options.max_sessions:

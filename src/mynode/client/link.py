@@ -39,7 +39,7 @@ class Attempt:
         is_answered: the final reply has arrived, so no more will follow.
     """
 
-    __slots__ = ("_arrived", "_failure", "_replies", "is_answered", "is_sent", "request", "size")
+    __slots__ = ("_failure", "_replies", "_task", "is_answered", "is_sent", "request", "size")
 
     def __init__(self, request: StatementRequest, size: int) -> None:
         self.request = request
@@ -48,7 +48,7 @@ class Attempt:
         self.is_answered = False
         self._replies: deque[StatementReply] = deque()
         self._failure: MyNodeError | None = None
-        self._arrived: trio.Event | None = None
+        self._task: trio.lowlevel.Task | None = None
 
     @property
     def has_replies(self) -> bool:
@@ -59,12 +59,12 @@ class Attempt:
         """A reply to this attempt has arrived."""
         self._replies.append(reply)
         self.is_answered = reply.is_final
-        self._wake()
+        self.wake()
 
     def fail(self, error: MyNodeError) -> None:
         """No more replies will come."""
         self._failure = error
-        self._wake()
+        self.wake()
 
     def take(self) -> StatementReply | None:
         """The next part of the answer, or None if it has not arrived.
@@ -77,16 +77,23 @@ class Attempt:
             raise self._failure
         return None
 
-    async def next_reply(self) -> StatementReply:
-        """Like `take`, but waits for the next part."""
-        while (reply := self.take()) is None:
-            self._arrived = trio.Event()
-            await self._arrived.wait()
-        return reply
+    async def next_reply(self) -> StatementReply | None:
+        """Like `take`, but waits for the next part, or for `wake`."""
+        if not self._replies and self._failure is None:
+            self._task = trio.lowlevel.current_task()
+            await trio.lowlevel.wait_task_rescheduled(self._abort)
+        return self.take()
 
-    def _wake(self) -> None:
-        if self._arrived is not None:
-            self._arrived.set()
+    @trio.lowlevel.enable_ki_protection
+    def wake(self) -> None:
+        """End the wait of `next_reply`."""
+        if self._task is not None:
+            trio.lowlevel.reschedule(self._task)
+            self._task = None
+
+    def _abort(self, _raise_cancel: object) -> trio.lowlevel.Abort:
+        self._task = None
+        return trio.lowlevel.Abort.SUCCEEDED
 
 
 class Link:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
-from contextlib import suppress
-from types import TracebackType
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from math import inf
 from typing import Final, TypeAlias
 
 import trio
 
+from mynode.actors.alarms import Alarms
 from mynode.base.errors import ClientClosedError, ConfigError, ConnectionFailedError, MyNodeError, NotProvenError
 from mynode.base.forks import Owner
 from mynode.base.ids import Version
@@ -176,26 +177,6 @@ async def _opened(opening: _Opening) -> Link:
     return opening.link
 
 
-class _CallScope:
-    """A cancel scope that `NodeSet.close` can cancel. (A class, because a generator would take five times as long.)"""
-
-    __slots__ = ("_calls", "_scope")
-
-    def __init__(self, calls: set[trio.CancelScope], deadline: float) -> None:
-        self._calls = calls
-        self._scope = trio.CancelScope(deadline=deadline)
-
-    def __enter__(self) -> None:
-        self._calls.add(self._scope)
-        self._scope.__enter__()
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> bool:
-        self._calls.discard(self._scope)
-        return self._scope.__exit__(kind, error, trace)
-
-
 class NodeSet:
     """All nodes of a client: the configured ones, and other members that the cluster names.
 
@@ -211,6 +192,7 @@ class NodeSet:
         home: index of the node that most sessions use; changes when that node fails.
         floor: the newest version in any answer so far; no later statement sees an older state.
         is_closed: the client is closed, and every waiting call has ended with an error.
+        alarms: end the waiting calls, at their deadlines or when the client is closed.
         owner: the process that runs the client's tasks.
 
     Invariants: `nodes` is sorted by index and begins with the configured nodes, which have indexes 0, 1, 2, …; an index
@@ -236,7 +218,8 @@ class NodeSet:
         self.home = 0
         self.floor: Version = 0
         self.is_closed = False
-        self._calls: set[trio.CancelScope] = set()
+        self.alarms = Alarms()
+        nursery.start_soon(self.alarms.run)
         self.owner = Owner()
 
     def deadline(self, timeout: float | None) -> float:
@@ -247,10 +230,16 @@ class NodeSet:
         self.owner.check("client")
         return trio.current_time() + (self.options.timeout if timeout is None else timeout)
 
-    def call_until(self, deadline: float) -> _CallScope:
+    @contextmanager
+    def call_until(self, deadline: float) -> Iterator[None]:
         """A cancel scope that ends at the deadline or when the client is closed; `check_open` tells which."""
         self.check_open()
-        return _CallScope(self._calls, deadline)
+        with trio.CancelScope(deadline=deadline) as scope:
+            self.alarms.set(scope.cancel, inf)
+            try:
+                yield
+            finally:
+                self.alarms.clear(scope.cancel)
 
     def check_open(self) -> None:
         """Raise `ClientClosedError` if the client is closed, or was opened before this process was forked."""
@@ -261,8 +250,7 @@ class NodeSet:
     def close(self) -> None:
         """End every waiting call with an error that says what is known. Later calls raise `ClientClosedError`."""
         self.is_closed = True
-        for scope in self._calls:
-            scope.cancel()
+        self.alarms.ring_until(inf)
 
     # --- members ------------------------------------------------------------------------------------------------------
 

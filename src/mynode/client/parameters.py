@@ -9,8 +9,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from datetime import datetime, time
 from decimal import Decimal
 from itertools import count
-from typing import Final, NamedTuple, TypeGuard
+from typing import Final, TypeGuard
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_PARAMETERS, MAX_STATEMENT_BYTES, MAX_TRANSACTION_BYTES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -32,7 +33,7 @@ _VALUE_TYPES: Final = frozenset((type(None), bool, int, float, str, bytes, *EXTE
 """The types whose instances are SQL values. A time can have a time zone, which must be converted."""
 
 
-class Call(NamedTuple):
+class Call(Frozen):
     """A checked statement with its parameters, ready to send; `size` is its approximate size in bytes.
 
     If there are `more` rows of parameters, the statement then runs for each of them too, in order.

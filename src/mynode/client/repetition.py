@@ -64,8 +64,8 @@ class Repetition:
                 size += self._waiting[-1][1]
         if self._waiting:
             (first, _), *others = self._waiting
-            text, _, text_bytes, _ = checked(self._sql, ())
-            return Call(text, first, text_bytes + size, tuple(row for row, _ in others))
+            call = checked(self._sql, ())
+            return Call(call.sql, first, call.size + size, tuple(row for row, _ in others))
         if self._end is None or isinstance(self._end, StopIteration):
             return None
         with self.naming_rows():

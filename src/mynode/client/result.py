@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.session.api import ColumnInfo, Notice, Row
 
 
-@dataclass(frozen=True, slots=True)
-class Result:
+class Result(Frozen):
     """The result of a statement.
 
     Attributes:

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from random import Random
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, TypeVar
 
 import trio
 
@@ -19,6 +19,7 @@ from mynode.base.errors import (
     SessionForgottenError,
     ShuttingDownError,
 )
+from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId
 from mynode.base.invariant import unreachable
 from mynode.client.link import Attempt, Link
@@ -58,7 +59,7 @@ class Placement:
     used: set[int] = field(default_factory=set)
 
 
-class Limit(NamedTuple):
+class Limit(Frozen):
     """How long a statement may take.
 
     Attributes:
@@ -70,7 +71,7 @@ class Limit(NamedTuple):
     patience_s: float = inf
 
 
-class Origin(NamedTuple):
+class Origin(Frozen):
     """The session that a statement belongs to, as of now.
 
     Attributes:
@@ -305,10 +306,12 @@ class Statement:
         attempt, link = self._attempt, self.link
         if attempt is None or link is None:
             unreachable("an attempt is open")
-        reply: StatementReply | None = None
-        with self._nodes.call_until(self._deadline):
+        self._nodes.check_open()
+        self._nodes.alarms.set(attempt.wake, self._deadline)
+        try:
             reply = await attempt.next_reply()
-        reply = reply or attempt.take()
+        finally:
+            self._nodes.alarms.clear(attempt.wake)
         if reply is None:
             raise trio.TooSlowError
         link.took_reply()

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from mynode.actors.ports import NodeStatus
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 
 
-@dataclass(frozen=True, slots=True)
-class StatusReport:
+class StatusReport(Frozen):
     """A configured node's status, or the error that prevented it."""
 
     address: str

@@ -19,18 +19,17 @@ import secrets
 import socket
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from mynode.base import limits
 from mynode.base.address import Address
 from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterPlan:
+class ClusterPlan(Frozen):
     """The nodes of a cluster on this machine, and the paths of their files."""
 
     cluster_id: str

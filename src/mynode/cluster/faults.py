@@ -18,7 +18,7 @@ from __future__ import annotations
 import signal
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import StrEnum
 from itertools import permutations
 from typing import Final, assert_never
@@ -27,6 +27,7 @@ import trio
 from trio_util import AsyncValue
 
 from mynode.base.errors import ConfigError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.node.faults import NodeFaults
 
@@ -47,8 +48,7 @@ class Action(StrEnum):
     HEAL = "heal"
 
 
-@dataclass(frozen=True, slots=True)
-class Fault:
+class Fault(Frozen):
     """A request to break or repair something.
 
     Attributes:

@@ -17,7 +17,6 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -28,6 +27,7 @@ from mynode.base.address import Address
 from mynode.base.disk_real import RealDisk
 from mynode.base.errors import ConfigError, MyNodeError, OperationRefusedError
 from mynode.base.exit_codes import EXIT_DONE
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.base.limits import MAX_LOAD_BYTES
 from mynode.cluster.restore import make_cluster
@@ -39,8 +39,7 @@ from mynode.rpc.operator import ask_status
 from mynode.storage.data_directory import IDENTITY_FILE, read_identity
 
 
-@dataclass(frozen=True, slots=True)
-class _Survivor:
+class _Survivor(Frozen):
     path: Path
     identity: NodeIdentity
     files: NodeFiles

@@ -19,7 +19,6 @@ Requests and answers are JSON. Errors are objects with `error`, and `hint` if th
 from __future__ import annotations
 
 import sys
-from dataclasses import dataclass
 from pathlib import Path
 from secrets import token_urlsafe
 from typing import Final, TypeVar
@@ -40,6 +39,7 @@ from mynode.base.access import Target, parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConfigError, MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.cluster.directory import ClusterPlan, check_addresses_free
@@ -60,16 +60,14 @@ T = TypeVar("T")
 STATIC: Final = Path(__file__).parent / "static"
 
 
-@dataclass(frozen=True, slots=True)
-class Ownership:
+class Ownership(Frozen):
     """What a console can do with a cluster that this process has started."""
 
     faults: Faults
     token: ClusterToken
 
 
-@dataclass(frozen=True, slots=True)
-class Statements:
+class Statements(Frozen):
     """The body of `POST /api/sql`."""
 
     page: str
@@ -77,15 +75,13 @@ class Statements:
     node: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class NewLeader:
+class NewLeader(Frozen):
     """The body of `POST /api/leader`."""
 
     node: NodeId
 
 
-@dataclass(frozen=True, slots=True)
-class BankOrder:
+class BankOrder(Frozen):
     """The body of `POST /api/bank`."""
 
     open: bool

@@ -30,15 +30,16 @@ A command is a msgpack array that begins with a tag:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, pairwise
 from operator import lt
-from typing import Final, TypeAlias, TypeGuard, assert_never
+from typing import Annotated, Final, TypeAlias, assert_never
 
 import msgpack
+import msgspec
+from msgspec import Meta
 
 from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.limits import MAX_COUNTER_BLOCK, MAX_KEY_BYTES, MAX_RETENTION_ENTRIES, MAX_TRANSACTION_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
@@ -47,13 +48,12 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.writeset import Write
 
 _LAST_TAG: Final = 5
-_SESSION_BYTES: Final = 16
-_BYTES_ONLY: Final = frozenset({bytes})
-_BYTES_OR_NIL: Final = frozenset({bytes, type(None)})
+_Positive: TypeAlias = Annotated[int, Meta(ge=1, le=2**63 - 1)]
+_Session: TypeAlias = Annotated[SessionId, Meta(min_length=16, max_length=16)]
+_Reads: TypeAlias = tuple[list[bytes], list[bytes | None], list[bytes]]
 
 
-@dataclass(frozen=True, slots=True)
-class TransactionCommand:
+class TransactionCommand(Frozen):
     """What one transaction read and wrote. Applying the command validates the reads, then makes all writes or none.
 
     Attributes:
@@ -67,8 +67,8 @@ class TransactionCommand:
         parts: the entries with the writes that come before `writes`, in key order.
     """
 
-    session: SessionId
-    sequence: int
+    session: _Session
+    sequence: _Positive
     floor: Version
     view: Version
     reads: ReadSet
@@ -77,18 +77,16 @@ class TransactionCommand:
     parts: tuple[LogIndex, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Request:
+class Request(Frozen):
     """One statement of a batch; the attributes are as in `TransactionCommand`."""
 
-    session: SessionId
-    sequence: int
+    session: _Session
+    sequence: _Positive
     floor: Version
     result: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class BatchCommand:
+class BatchCommand(Frozen):
     """Statements of several sessions that ran one after another as one transaction. All of them are applied, or none.
 
     Attributes:
@@ -102,8 +100,7 @@ class BatchCommand:
     requests: tuple[Request, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class RetainCommand:
+class RetainCommand(Frozen, tag=3):
     """Change how much of the past is kept; see `mvcc.retention`.
 
     Attributes:
@@ -111,15 +108,14 @@ class RetainCommand:
         entries: how many entries back the past is kept from now on.
     """
 
-    session: SessionId
-    sequence: int
+    session: _Session
+    sequence: _Positive
     floor: Version
-    entries: int
+    entries: Annotated[int, Meta(ge=1, le=MAX_RETENTION_ENTRIES)]
     result: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class DrawCommand:
+class DrawCommand(Frozen, tag=4):
     """Take the next `count` numbers of a counter (`mvcc.counters`). The result is the first number.
 
     Attributes:
@@ -127,15 +123,14 @@ class DrawCommand:
         counter: the key of the counter's record, in `keyspace.COUNTERS`.
     """
 
-    session: SessionId
-    sequence: int
+    session: _Session
+    sequence: _Positive
     floor: Version
-    counter: bytes
-    count: int
+    counter: Annotated[bytes, Meta(max_length=MAX_KEY_BYTES)]
+    count: Annotated[int, Meta(ge=1, le=MAX_COUNTER_BLOCK)]
 
 
-@dataclass(frozen=True, slots=True)
-class PartCommand:
+class PartCommand(Frozen):
     """A part of the writes of a transaction that is too large for one entry. Nobody sees them yet.
 
     The `TransactionCommand` that follows names its parts. It makes all writes, or none:
@@ -153,29 +148,51 @@ class PartCommand:
 Command: TypeAlias = TransactionCommand | BatchCommand | RetainCommand | DrawCommand | PartCommand
 
 
+class _FlatTransaction(Frozen, tag=1):
+    session: _Session
+    sequence: _Positive
+    floor: Version
+    view: Version
+    reads: _Reads
+    writes: list[bytes | None]
+    result: bytes
+    parts: tuple[_Positive, ...] = ()
+
+
+class _FlatBatch(Frozen, tag=2):
+    view: Version
+    reads: _Reads
+    writes: list[bytes | None]
+    requests: Annotated[tuple[Request, ...], Meta(min_length=1)]
+
+
+class _FlatPart(Frozen, tag=5):
+    writes: list[bytes | None]
+
+
+_DECODER: Final = msgspec.msgpack.Decoder(_FlatTransaction | _FlatBatch | RetainCommand | DrawCommand | _FlatPart)
+
+
 def encode_command(command: Command) -> bytes:
     """The payload of an entry with this command.
 
     Raises:
         ProgramLimitExceededError: the payload would be longer than `limits.MAX_TRANSACTION_BYTES`.
     """
-    fields: list[object]
+    fields: object
     match command:
         case TransactionCommand(session, sequence, floor, result=result):
             parts = (command.parts,) if command.parts else ()
             fields = [1, session, sequence, floor, *_transaction(command), result, *parts]
         case BatchCommand(requests=requests):
-            request_fields = [(item.session, item.sequence, item.floor, item.result) for item in requests]
-            fields = [2, *_transaction(command), request_fields]
-        case RetainCommand(session, sequence, floor, kept, result):
-            fields = [3, session, sequence, floor, kept, result]
-        case DrawCommand(session, sequence, floor, counter, count):
-            fields = [4, session, sequence, floor, counter, count]
+            fields = [2, *_transaction(command), requests]
+        case RetainCommand() | DrawCommand():
+            fields = command
         case PartCommand(writes):
             fields = [5, list(chain.from_iterable(writes))]
         case _:
             assert_never(command)
-    encoded: bytes = msgpack.packb(fields)
+    encoded = msgspec.msgpack.encode(fields)
     if len(encoded) > MAX_TRANSACTION_BYTES:
         raise ProgramLimitExceededError(
             f"the transaction takes {len(encoded)} bytes, more than {MAX_TRANSACTION_BYTES}",
@@ -200,109 +217,56 @@ def decode_command(payload: bytes) -> Command:
         ProgramTooOldError: it is a command of a newer version.
         ProtocolViolationError: the payload is not a valid command. This depends on its bytes only, so all nodes agree.
     """
-    match _unpacked(payload):
-        case [
-            1,
-            bytes() as session,
-            int() as sequence,
-            int() as floor,
-            int() as view,
-            list() as reads,
-            list() as writes,
-            bytes() as result,
-            *rest,
-        ] if _identify(session, sequence, floor) and view >= 0 and _are_writes(writes):
-            parts = _parts(rest)
-            return TransactionCommand(session, sequence, floor, view, _read_set(reads), _pairs(writes), result, parts)
-        case [2, int() as view, list() as reads, list() as writes, list() as requests] if view >= 0 and _are_writes(
-            writes
-        ):
-            return BatchCommand(view, _read_set(reads), _pairs(writes), _requests(requests))
-        case [3, bytes() as session, int() as sequence, int() as floor, int() as kept, bytes() as result] if (
-            _identify(session, sequence, floor) and 0 < kept <= MAX_RETENTION_ENTRIES
-        ):
-            return RetainCommand(session, sequence, floor, kept, result)
-        case [4, bytes() as session, int() as sequence, int() as floor, bytes() as counter, int() as count] if (
-            _identify(session, sequence, floor)
-            and counter[:1] == keyspace.COUNTERS
-            and len(counter) <= MAX_KEY_BYTES
-            and 0 < count <= MAX_COUNTER_BLOCK
-        ):
-            return DrawCommand(session, sequence, floor, counter, count)
-        case [5, list() as writes] if _are_writes(writes):
-            return PartCommand(_pairs(writes))
-        case [int() as tag, *_] if tag > _LAST_TAG:
+    try:
+        flat = _DECODER.decode(payload)
+    except ValueError as error:
+        if _is_newer(payload):
             raise ProgramTooOldError(
                 "another node wrote an entry that this node's program does not know",
                 hint="Install the version of the other nodes here, and start it again.",
+            ) from None
+        raise ProtocolViolationError(f"the command is malformed: {error}") from error
+    match flat:
+        case _FlatTransaction():
+            reads, writes = _read_set(*flat.reads), _writes(flat.writes)
+            return TransactionCommand(
+                flat.session, flat.sequence, flat.floor, flat.view, reads, writes, flat.result, flat.parts
             )
-    raise ProtocolViolationError("the command has an unknown tag or form")
+        case _FlatBatch() if all(first.session < second.session for first, second in pairwise(flat.requests)):
+            return BatchCommand(flat.view, _read_set(*flat.reads), _writes(flat.writes), flat.requests)
+        case _FlatPart():
+            return PartCommand(_writes(flat.writes))
+        case RetainCommand():
+            return flat
+        case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
+            return flat
+    raise ProtocolViolationError("the command names no counter, or its requests are not in the order of sessions")
 
 
-def _identify(session: bytes, sequence: int, floor: int) -> bool:
-    """Whether these can identify a statement."""
-    return len(session) == _SESSION_BYTES and sequence > 0 and floor >= 0
-
-
-def _unpacked(payload: bytes) -> object:
+def _is_newer(payload: bytes) -> bool:
+    """Whether the payload is an array that begins with a tag which this version does not have."""
     try:
-        return msgpack.unpackb(payload)
-    except (ValueError, TypeError, msgpack.UnpackException) as error:
-        raise ProtocolViolationError(f"the command is not valid msgpack: {error}") from error
-
-
-def _requests(items: list[object]) -> tuple[Request, ...]:
-    requests: list[Request] = []
-    last = b""
-    for item in items:
-        match item:
-            case [bytes() as session, int() as sequence, int() as floor, bytes() as result] if (
-                _identify(session, sequence, floor) and session > last
-            ):
-                requests.append(Request(session, sequence, floor, result))
-                last = session
-            case _:
-                raise ProtocolViolationError("the requests of a batch are malformed, or not in the order of sessions")
-    if not requests:
-        raise ProtocolViolationError("the batch has no requests")
-    return tuple(requests)
-
-
-def _parts(rest: list[object]) -> tuple[LogIndex, ...]:
-    match rest:
-        case []:
-            return ()
-        case [list() as parts] if all(type(part) is int and 0 < part < 2**63 for part in parts):
-            return tuple(parts)
-    raise ProtocolViolationError("the parts of a transaction are not the indexes of entries")
-
-
-def _read_set(parts: list[object]) -> ReadSet:
-    match parts:
-        case [list() as keys, list() as ranges, list() as present] if (
-            _are_bytes(keys) and _are_ranges(ranges) and _are_bytes(present)
-        ):
-            return ReadSet(dict.fromkeys(keys), list(_pairs(ranges)), dict.fromkeys(present))
-    raise ProtocolViolationError("the read set does not consist of keys, ranges and present keys")
-
-
-def _pairs(flat: list[bytes]) -> tuple[tuple[bytes, bytes | None], ...]:
-    return tuple(zip(flat[::2], flat[1::2], strict=True))
-
-
-def _are_bytes(items: Sequence[object]) -> TypeGuard[list[bytes]]:
-    return _BYTES_ONLY.issuperset(map(type, items))
-
-
-def _are_ranges(flat: list[object]) -> TypeGuard[list[bytes]]:
-    lows, highs = flat[::2], flat[1::2]
-    return len(lows) == len(highs) and _are_bytes(lows) and _BYTES_OR_NIL.issuperset(map(type, highs))
-
-
-def _are_writes(flat: list[object]) -> TypeGuard[list[bytes]]:
-    """Whether these are keys in strictly ascending order, each with a value or nil, and none of the machine's own."""
-    keys, values = flat[::2], flat[1::2]
-    if not (len(keys) == len(values) and _are_bytes(keys) and _BYTES_OR_NIL.issuperset(map(type, values))):
+        fields = msgpack.unpackb(payload)
+    except (ValueError, TypeError, msgpack.UnpackException):
         return False
-    in_bounds = not keys or (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE)
-    return in_bounds and all(map(lt, keys, keys[1:]))
+    return type(fields) is list and bool(fields) and type(fields[0]) is int and fields[0] > _LAST_TAG
+
+
+def _read_set(keys: list[bytes], ranges: list[bytes | None], present: list[bytes]) -> ReadSet:
+    pairs = list(zip(_keys(ranges), ranges[1::2], strict=True)) if ranges else []
+    return ReadSet(dict.fromkeys(keys), pairs, dict.fromkeys(present) if present else {})
+
+
+def _writes(flat: list[bytes | None]) -> tuple[Write, ...]:
+    keys = _keys(flat)
+    if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and all(map(lt, keys, keys[1:]))):
+        raise ProtocolViolationError("the command's keys do not ascend, or belong to the state machine itself")
+    return tuple(zip(keys, flat[1::2], strict=True))
+
+
+def _keys(flat: list[bytes | None]) -> list[bytes]:
+    """The first of each pair of items."""
+    keys = [key for key in flat[::2] if key is not None]
+    if 2 * len(keys) != len(flat):
+        raise ProtocolViolationError("the command has a list that does not consist of pairs with a key")
+    return keys

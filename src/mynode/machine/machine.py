@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Sequence
-from dataclasses import dataclass
 from typing import Final, assert_never
 
 import msgpack
 
 from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import invariant
 from mynode.base.limits import APPLY_STEP_BYTES, APPLY_STEP_WRITES, HISTORY_RECORDS, MAX_OUTCOMES, RETENTION_ENTRIES
@@ -38,8 +38,7 @@ from mynode.storage.tree import TreeEditor
 _EXHAUSTED: Final = Refused("2200H", "the counter has no numbers left")
 
 
-@dataclass(frozen=True, slots=True)
-class MachineStatus:
+class MachineStatus(Frozen):
     """Sizes for operators. `records` counts everything in the tree: rows, catalog, tombstones, outcomes, history."""
 
     applied_index: LogIndex

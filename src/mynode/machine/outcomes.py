@@ -12,12 +12,12 @@ The table is part of the tree, in keyspace `MACHINE`:
 from __future__ import annotations
 
 from collections import OrderedDict
-from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-import msgpack
+from msgspec import msgpack
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
 from mynode.base.invariant import invariant
 from mynode.base.remote_errors import error_from_wire
@@ -30,8 +30,7 @@ _SESSIONS: Final = keyspace.MACHINE + b"\x02"
 _SESSIONS_END: Final = keyspace.MACHINE + b"\x03"
 
 
-@dataclass(frozen=True, slots=True)
-class Committed:
+class Committed(Frozen):
     """The transaction is committed as `version`. If `replayed`, an earlier attempt at the same command did it."""
 
     version: Version
@@ -39,8 +38,7 @@ class Committed:
     replayed: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Conflicted:
+class Conflicted(Frozen):
     """A serialization failure. Nothing was written; the statement can run again on a newer view, as the same sequence.
 
     `key` was read, or begins a range that was read, and has changed since. It is empty if the view was older than the
@@ -54,8 +52,7 @@ class Conflicted:
     key: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class Refused:
+class Refused(Frozen):
     """An error on which all nodes agree. Nothing was written, and a retry would give the same error."""
 
     sqlstate: str
@@ -109,7 +106,7 @@ def _look_up(tree: TreeReader, session: SessionId, sequence: int) -> Committed |
     record = tree.get(outcome_key(session))
     if record is None or record[1] is None:
         return None
-    last_sequence, result = msgpack.unpackb(record[1])
+    last_sequence, result = msgpack.decode(record[1])
     if sequence > last_sequence:
         return None
     return _SUPERSEDED if sequence < last_sequence else Committed(record[0], result, replayed=True)
@@ -162,7 +159,7 @@ class OutcomeTable:
 
         `version` is newer than all before, or the same as for the previous request of the same batch.
         """
-        editor.put(outcome_key(session), version, msgpack.packb([sequence, result]))
+        editor.put(outcome_key(session), version, msgpack.encode([sequence, result]))
         last_used = self._last_used
         last_used[session] = version
         last_used.move_to_end(session)

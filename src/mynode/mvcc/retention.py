@@ -20,9 +20,9 @@ only on that index and this record, so it is the same on all nodes. For example,
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Version
 from mynode.base.limits import RETENTION_ENTRIES
 from mynode.mvcc import keyspace
@@ -33,8 +33,7 @@ RETENTION_KEY: Final = keyspace.MACHINE + b"\x05"
 _NUMBER_BYTES: Final = 8
 
 
-@dataclass(frozen=True, slots=True)
-class Retention:
+class Retention(Frozen):
     """How many entries back the past is kept (`entries`), but not from before version `floor`."""
 
     entries: int = RETENTION_ENTRIES

@@ -94,6 +94,11 @@ class _BreakableStream:
         self._peer = peer
         self._breaker = breaker
 
+    def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
+        """See `PeerStream.send_nowait`."""
+        faults = self._breaker.faults
+        return self._peer not in faults.cut and self._peer not in faults.delay_ms and self._stream.send_nowait(messages)
+
     async def send(self, messages: Sequence[PeerMessage]) -> None:
         """See `PeerStream.send`."""
         if delay_ms := self._breaker.faults.delay_ms.get(self._peer):

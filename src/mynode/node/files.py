@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
 from mynode.actors.ports import NodeIdentity
 from mynode.base.disk import Disk
 from mynode.base.errors import CorruptionError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation
 from mynode.base.limits import PAGE_CACHE_BYTES, SEGMENT_BYTES
 from mynode.storage.data_directory import DataDirectory
@@ -19,8 +19,7 @@ from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.raft_log import RaftLog
 
 
-@dataclass(frozen=True, slots=True)
-class NodeFiles:
+class NodeFiles(Frozen):
     """A node's open files: the tree as of its last checkpoint, and the raft log, which continues from there.
 
     `incarnation` identifies their data directory.

@@ -14,6 +14,7 @@ from typing import Final
 import structlog
 import trio
 
+from mynode.actors.alarms import Alarms
 from mynode.actors.checkpointer import CheckpointerActor
 from mynode.actors.health import Health
 from mynode.actors.hot_lane import HotLaneActor
@@ -168,6 +169,7 @@ class Node:
         self._started_s = surroundings.monotonic()
         self.measures = surroundings.measures
         self.health = Health()
+        self._alarms = Alarms()
         self.clock = ClusterClock(identity.node_id, now=surroundings.now, monotonic=surroundings.monotonic)
         self._raft_inbox: Inbox[RaftMessage] = Inbox(RAFT_INBOX)
         self._log_inbox: Inbox[LogMessage] = Inbox(LOG_INBOX)
@@ -195,7 +197,6 @@ class Node:
         self._engine = SqlEngine()
         self._standings = Standings(self.measures, identity.node_id)
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
-        self._proposal_ids = ProposalIds(surroundings.random)
         self._make_lane()
         self._make_gauges(files)
         self.front = RpcFrontActor(
@@ -212,7 +213,7 @@ class Node:
             files.raft_log,
             inbox=self._log_inbox,
             raft=self._raft_inbox,
-            run_blocking=self._surroundings.run_blocking,
+            run_blocking=self._surroundings.run_log_work or self._surroundings.run_blocking,
             measures=self.measures,
         )
 
@@ -274,6 +275,7 @@ class Node:
         )
 
     def _make_lane(self) -> None:
+        self._proposal_ids = ProposalIds(self._surroundings.random)
         self._formats: dict[NodeId, int] = {}
         self._access = StateAccess(
             raft=self._raft_inbox,
@@ -282,6 +284,7 @@ class Node:
             proposal_ids=self._proposal_ids,
             measures=self.measures,
             all_read=self._all_read,
+            alarms=self._alarms,
         )
         self._router_inbox: Inbox[RouterMessage] = Inbox(ROUTER_INBOX)
         lane_inbox: Inbox[LaneTask] = Inbox(LANE_INBOX)
@@ -310,6 +313,7 @@ class Node:
             incarnation=files.incarnation,
             heartbeat_ticks=timing.heartbeat_ticks,
             election_ticks=timing.election_ticks,
+            first_election_ticks=timing.heartbeat_ticks + 1,
             promise_ms=timing.promise_ms,
             lease_reads=timing.lease_reads,
         )
@@ -367,6 +371,7 @@ class Node:
             random=random,
             timeouts=self._timeouts,
             turns=self._turns,
+            alarms=self._alarms,
             health=self.health,
             tracer=self._tracer,
         )
@@ -387,6 +392,7 @@ class Node:
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)
             nursery.start_soon(self._make_sweeper().run)
             nursery.start_soon(self._links.run)
+            nursery.start_soon(self._alarms.run)
 
     @property
     def troubles(self) -> tuple[str, ...]:
@@ -412,6 +418,9 @@ class Node:
         for_raft: list[Message] = []
         for_lane: list[LaneMessage] = []
         for message in messages:
+            if isinstance(message, Message):
+                for_raft.append(message)
+                continue
             match message:
                 case LaneRequest() | LaneResponse():
                     for_lane.append(message)
@@ -423,8 +432,6 @@ class Node:
                     self._raft_inbox.post(PrecedenceFromPeer(sender, message), leave=RAFT_RESERVED)
                 case ClaimRequest() | ClaimResponse():
                     self._raft_inbox.post(ClaimFromPeer(sender, message), leave=RAFT_RESERVED)
-                case _:
-                    for_raft.append(message)
         if for_lane:
             self._router_inbox.post(LaneFromPeer(sender, tuple(for_lane)))
         if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES:

@@ -10,6 +10,7 @@ import structlog
 import trio
 from trio_util import wait_any
 
+from mynode.actors.disk_thread import disk_thread
 from mynode.actors.ports import NodeIdentity, PeerTransport
 from mynode.actors.sql_session import Timeouts
 from mynode.actors.turns import watch_loop
@@ -146,9 +147,10 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
     token = find_token(config)
     advertised = config.members.get(config.node_id, config.advertise or config.listen)
     cache_bytes = min(PAGE_CACHE_BYTES, config.max_memory // 4)
-    with open_files(
-        config.data_dir, identity, segment_bytes=config.log_segment_bytes, cache_bytes=cache_bytes
-    ) as files:
+    with (
+        open_files(config.data_dir, identity, segment_bytes=config.log_segment_bytes, cache_bytes=cache_bytes) as files,
+        disk_thread() as run_log_work,
+    ):
         async with open_bridge():
             members = {} if config.join else dict(config.members) or {config.node_id: advertised}
             if config.join and token is not None and not files.raft_log.last_index:
@@ -170,6 +172,7 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                     memory=process_memory(),
                     is_busy=watch_loop(measures).is_busy,
                     measures=measures,
+                    run_log_work=run_log_work,
                 ),
                 checkpoint_entries=config.checkpoint_entries,
                 timeouts=_timeouts(config),

@@ -13,6 +13,7 @@ import trio
 
 from mynode.actors.log_store import RunBlocking, in_thread
 from mynode.actors.ports import PeerTransport
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ELECTION_TICKS, HEARTBEAT_TICKS, TICK_MS
 from mynode.base.measures import Measures
 from mynode.base.process_memory import ProcessMemory
@@ -21,8 +22,7 @@ _MONOTONIC: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """A clock that also runs while the machine is suspended: CLOCK_BOOTTIME on Linux, CLOCK_MONOTONIC on macOS."""
 
 
-@dataclass(frozen=True, slots=True)
-class Timing:
+class Timing(Frozen):
     """The length of Raft's tick, its periods in ticks, and whether leader leases are used for reads."""
 
     tick_ms: int = TICK_MS
@@ -59,4 +59,6 @@ class Surroundings:
     is_busy: Callable[[], bool] = lambda: False
     """Whether the event loop has not served the network for too long; see `actors.turns`."""
     run_blocking: RunBlocking = in_thread
+    run_log_work: RunBlocking | None = None
+    """Replaces `run_blocking` for the raft log."""
     measures: Measures = field(default_factory=Measures)

@@ -88,7 +88,6 @@ def _configure_structlog(level: LogLevel, log_format: LogFormat, descriptor: int
         ],
         wrapper_class=structlog.make_filtering_bound_logger(logging.getLevelNamesMapping()[level.upper()]),
         logger_factory=lambda *_: logger,
-        cache_logger_on_first_use=True,
     )
 
 

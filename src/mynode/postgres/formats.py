@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from functools import cache, lru_cache
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ProtocolViolationError
+from mynode.base.frozen import Frozen
 from mynode.base.limits import PLAN_CACHE_ENTRIES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -55,8 +55,7 @@ UNKNOWN_OID: Final = UNKNOWN.oid
 _KEPT_SHAPES: Final = 256
 
 
-@dataclass(frozen=True, slots=True)
-class _Binary:
+class _Binary(Frozen):
     """The binary format of a type."""
 
     encode: Encode

@@ -19,11 +19,11 @@ For example, `command_complete("SELECT 1")` is `C`, 00 00 00 0D, `SELECT 1`, 00.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from struct import Struct
 from typing import Final
 
 from mynode.base.errors import ErrorSubject
+from mynode.base.frozen import Frozen
 from mynode.session.api import ErrorInfo, Notice, TransactionStatus
 
 _HEADER: Final = Struct("!ci")
@@ -36,8 +36,7 @@ _STATUS: Final = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class WireColumn:
+class WireColumn(Frozen):
     """A column in the message `T`.
 
     Attributes:

@@ -19,12 +19,12 @@ For example, `Q`, 00 00 00 0D, `SELECT 1`, 00 is `Query("SELECT 1")`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from struct import Struct
 from struct import error as struct_error
 from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError, ProtocolViolationError
+from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES, PORTION
 from mynode.base.sql_errors import CharacterNotInRepertoireError
 
@@ -46,8 +46,7 @@ _UINT16: Final = Struct("!H")
 # --- what opens a connection -----------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class StartUp:
+class StartUp(Frozen):
     """Begins a session.
 
     Attributes:
@@ -59,16 +58,14 @@ class StartUp:
     minor_version: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class CancelKey:
+class CancelKey(Frozen):
     """Cancels the statement of another connection, which has this key."""
 
     process_id: int
     secret: int
 
 
-@dataclass(frozen=True, slots=True)
-class EncryptionRequest:
+class EncryptionRequest(Frozen):
     """Asks for TLS or GSS. The answer is one byte. Then the client sends its start-up, encrypted or not."""
 
     is_gss: bool
@@ -80,15 +77,13 @@ Opening: TypeAlias = StartUp | CancelKey | EncryptionRequest
 # --- what follows ----------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class Query:
+class Query(Frozen):
     """Runs one or more statements, in the simple protocol."""
 
     sql: str
 
 
-@dataclass(frozen=True, slots=True)
-class Parse:
+class Parse(Frozen):
     """Prepares a statement.
 
     Attributes:
@@ -101,8 +96,7 @@ class Parse:
     parameter_types: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Bind:
+class Bind(Frozen):
     """Creates a portal: a prepared statement with its parameters.
 
     Attributes:
@@ -119,73 +113,62 @@ class Bind:
     result_formats: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Describe:
+class Describe(Frozen):
     """Asks for the columns of a portal, or for the parameters and columns of a prepared statement."""
 
     is_portal: bool
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class Execute:
+class Execute(Frozen):
     """Runs a portal, or continues it. `max_rows` 0 means all rows."""
 
     portal: str
     max_rows: int
 
 
-@dataclass(frozen=True, slots=True)
-class Close:
+class Close(Frozen):
     """Closes a portal or a prepared statement."""
 
     is_portal: bool
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class Flush:
+class Flush(Frozen):
     """Asks for all replies now."""
 
 
-@dataclass(frozen=True, slots=True)
-class Sync:
+class Sync(Frozen):
     """Ends a series of requests of the extended protocol. Without BEGIN, it also ends their transaction."""
 
 
-@dataclass(frozen=True, slots=True)
-class CopyData:
+class CopyData(Frozen):
     """A piece of the data of a COPY FROM."""
 
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class CopyDone:
+class CopyDone(Frozen):
     """The end of this data."""
 
 
-@dataclass(frozen=True, slots=True)
-class CopyFail:
+class CopyFail(Frozen):
     """Cancels the COPY FROM."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Password:
+class Password(Frozen):
     """A password that ends with NUL, or a part of a SASL exchange. This depends on the server's question."""
 
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class Terminate:
+class Terminate(Frozen):
     """The client leaves."""
 
 
-@dataclass(frozen=True, slots=True)
-class Malformed:
+class Malformed(Frozen):
     """A request with a valid length but an invalid body. The connection continues after the error.
 
     Attributes:

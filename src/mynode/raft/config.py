@@ -25,10 +25,13 @@ class RaftConfig:
     addresses: Mapping[NodeId, str] = field(default_factory=dict)
     incarnation: Incarnation = ""
     election_ticks: int = limits.ELECTION_TICKS
+    first_election_ticks: int | None = None
+    """Replaces `election_ticks` before the first term, when there is no leader to wait for."""
     heartbeat_ticks: int = limits.HEARTBEAT_TICKS
     max_append_bytes: int = limits.MAX_APPEND_BYTES
     max_append_entries: int = limits.MAX_APPEND_ENTRIES
     max_inflight_appends: int = limits.MAX_INFLIGHT_APPENDS
+    unhurried_sends: int = limits.UNHURRIED_SENDS
     max_uncommitted_bytes: int = limits.MAX_UNCOMMITTED_BYTES
     max_load_bytes: int = limits.MAX_LOAD_BYTES
     log_tail_bytes: int = limits.LOG_TAIL_BYTES

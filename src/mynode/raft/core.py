@@ -241,6 +241,8 @@ class RaftCore:
             return
         if message.term > state.term and self._is_term_to_enter(message):
             self._enter_term(message.term)
+        if self._leadership is not None and isinstance(message, ForwardProposals | ReadIndexRequest):
+            self._leadership.has_clients(sender)
         match message:
             case AppendRequest():
                 self._hear_leader(sender)
@@ -441,7 +443,10 @@ class RaftCore:
             self._step_down(Cause.HIGHER_TERM)
         else:
             self._state.role = next_role(self._state.role, Cause.HIGHER_TERM)
+        is_first = self._state.term == 0
         self._begin_term(term, voted_for=None)
+        if is_first and self._state.config.first_election_ticks:
+            self._election.restart_timer()
 
     def _begin_term(self, term: Term, voted_for: NodeId | None) -> None:
         state = self._state

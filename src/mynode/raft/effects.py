@@ -5,6 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import Enum
 
+import msgspec
+
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
 from mynode.raft.membership import ChangeRefusal, Membership
 from mynode.raft.messages import Entry, Message
@@ -20,16 +23,14 @@ class Role(Enum):
     LEARNER = "learner"
 
 
-@dataclass(frozen=True, slots=True)
-class HardState:
+class HardState(Frozen):
     """The term and vote, which must be durable before a node answers in that term (Figure 2, "persistent state")."""
 
     term: Term
     voted_for: NodeId | None
 
 
-@dataclass(frozen=True, slots=True)
-class Persist:
+class Persist(Frozen):
     """Write to the log store, with one fsync; answered by `events.Persisted(number)`.
 
     `entries` are consecutive. If the log already has an entry at the first one's index, it is truncated there first.
@@ -41,16 +42,14 @@ class Persist:
     entries: tuple[Entry, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Send:
+class Send(Frozen):
     """Send `message` to the node `to`. It may be lost; no event answers."""
 
     to: NodeId
     message: Message
 
 
-@dataclass(frozen=True, slots=True)
-class Load:
+class Load(Frozen):
     """Read entries `first` to `last` from the log store, fewer if over `max_bytes`; answered by `EntriesLoaded`."""
 
     generation: int
@@ -59,8 +58,7 @@ class Load:
     max_bytes: int
 
 
-@dataclass(frozen=True, slots=True)
-class Snapshot:
+class Snapshot(Frozen):
     """What a snapshot replaces: the log up to the entry (`index`, `term`), and the configuration as of that entry."""
 
     index: LogIndex
@@ -68,8 +66,7 @@ class Snapshot:
     membership: Membership
 
 
-@dataclass(frozen=True, slots=True)
-class LoadSnapshot:
+class LoadSnapshot(Frozen):
     """Read up to `max_bytes` of this node's snapshot from `offset` on; answered by `events.SnapshotLoaded`."""
 
     generation: int
@@ -79,8 +76,7 @@ class LoadSnapshot:
     max_bytes: int
 
 
-@dataclass(frozen=True, slots=True)
-class StoreSnapshotChunk:
+class StoreSnapshotChunk(Frozen):
     """Store a chunk of the snapshot that `source` sends, beside the current state; answered by `SnapshotStored`.
 
     Chunks of any other snapshot (source, index or term) are deleted first. The chunk is stored only if its checksum is
@@ -95,8 +91,7 @@ class StoreSnapshotChunk:
     checksum: int
 
 
-@dataclass(frozen=True, slots=True)
-class InstallSnapshot:
+class InstallSnapshot(Frozen):
     """Replace state and log by the complete snapshot stored from `source`; answered by `SnapshotInstalled`.
 
     Carried out after all earlier persists and committed entries. Afterwards the log is empty and continues at
@@ -109,8 +104,7 @@ class InstallSnapshot:
     snapshot: Snapshot
 
 
-@dataclass(frozen=True, slots=True)
-class ReadReady:
+class ReadReady(Frozen):
     """The read that asked with `token` may be served from any state that has applied entry `index`."""
 
     token: int
@@ -125,16 +119,14 @@ class RejectReason(Enum):
     SHUTTING_DOWN = "the node is stopping"
 
 
-@dataclass(frozen=True, slots=True)
-class Rejected:
+class Rejected(Frozen):
     """A proposal (`key` is its id) or a read (its token) is rejected. The proposal never left this node."""
 
     key: ProposalId | int
     reason: RejectReason
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeRefused:
+class ChangeRefused(Frozen):
     """The membership change with this id was not made and will not be."""
 
     id: ProposalId
@@ -155,16 +147,14 @@ class TransferRefusal(Enum):
     GIVEN_UP = "it did not take over in time"
 
 
-@dataclass(frozen=True, slots=True)
-class TransferRefused:
+class TransferRefused(Frozen):
     """The answer to `events.TransferLeadership(to)` if this node still leads, or never led."""
 
     to: NodeId | None
     reason: TransferRefusal
 
 
-@dataclass(frozen=True, slots=True)
-class LeaderChange:
+class LeaderChange(Frozen):
     """This node's role, term or known leader changed; `leader` is None while no leader is known."""
 
     term: Term
@@ -172,16 +162,14 @@ class LeaderChange:
     leader: NodeId | None
 
 
-@dataclass(frozen=True, slots=True)
-class Objection:
+class Objection(Frozen):
     """`sender` sent a message that no correct node sends (see `admission`). It was ignored; close that stream."""
 
     sender: NodeId
     reason: str
 
 
-@dataclass(slots=True)
-class Effects:
+class Effects(msgspec.Struct):
     """What one call of `RaftCore.step` asks for. Carried out by `actors/raft.py`.
 
     - `send`: messages to send at once, even while an fsync runs (a leader's appends, heartbeats, pre-votes).
@@ -201,27 +189,26 @@ class Effects:
     - `objections`: streams of other nodes to close.
     """
 
-    send: list[Send] = field(default_factory=list)
+    send: list[Send] = []
     persist: Persist | None = None
-    send_after_persist: list[Send] = field(default_factory=list)
-    load: list[Load] = field(default_factory=list)
-    committed: list[Entry] = field(default_factory=list)
-    read_ready: list[ReadReady] = field(default_factory=list)
-    rejected: list[Rejected] = field(default_factory=list)
+    send_after_persist: list[Send] = []
+    load: list[Load] = []
+    committed: list[Entry] = []
+    read_ready: list[ReadReady] = []
+    rejected: list[Rejected] = []
     leader_change: LeaderChange | None = None
     more_committed: bool = False
     membership: Membership | None = None
-    changes_refused: list[ChangeRefused] = field(default_factory=list)
-    transfers_refused: list[TransferRefused] = field(default_factory=list)
+    changes_refused: list[ChangeRefused] = []
+    transfers_refused: list[TransferRefused] = []
     removed: bool = False
-    load_snapshot: list[LoadSnapshot] = field(default_factory=list)
+    load_snapshot: list[LoadSnapshot] = []
     store_chunk: StoreSnapshotChunk | None = None
     install: InstallSnapshot | None = None
-    objections: list[Objection] = field(default_factory=list)
+    objections: list[Objection] = []
 
 
-@dataclass(frozen=True, slots=True)
-class PeerProgress:
+class PeerProgress(Frozen):
     """What the leader knows about one peer. On other nodes only `ticks_since_heard` of the leader is known."""
 
     peer: NodeId

@@ -45,7 +45,7 @@ class Election:
         Another node can lead if it is a voter in the newest committed configuration or in an uncommitted one.
         """
         state = self._state
-        shortest = state.config.election_ticks
+        shortest = (state.term == 0 and state.config.first_election_ticks) or state.config.election_ticks
         is_alone = all(list(each.voters) == [state.node_id] for each in state.memberships.counting(state.commit))
         self._timeout = 1 if is_alone else state.random.randrange(shortest, 2 * shortest)
         self._deadline = state.now + self._timeout
@@ -137,10 +137,11 @@ class Election:
     def is_sticky(self, request: VoteRequest) -> bool:
         """Whether to ignore the request, because this node leads or has just heard from a leader.
 
-        That may be the leader of an earlier term: a promise to it holds for its full time (see `lease`).
+        That may be the leader of an earlier term: a promise to it holds for its full time (see `lease`). Only the
+        first term has no earlier one.
         """
         state = self._state
-        if request.transfer:
+        if request.transfer or (request.term == 1 and state.leader is None):
             return False
         return state.role is Role.LEADER or self.ticks_since_leader < state.config.election_ticks
 

@@ -2,36 +2,32 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, Term
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Entry, Message, Proposal
 
 
-@dataclass(frozen=True, slots=True)
-class Tick:
+class Tick(Frozen):
     """`limits.TICK_MS` milliseconds have passed."""
 
 
-@dataclass(frozen=True, slots=True)
-class Receive:
+class Receive(Frozen):
     """A peer's message arrived."""
 
     sender: NodeId
     message: Message
 
 
-@dataclass(frozen=True, slots=True)
-class Propose:
+class Propose(Frozen):
     """Put local clients' proposals into the log. Each is answered by its entry in `committed`, or in `rejected`."""
 
     proposals: tuple[Proposal, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CancelProposal:
+class CancelProposal(Frozen):
     """The local client no longer waits: do not propose this again after a leader change.
 
     If the proposal has not left this node, it is certainly not executed, and `Effects.rejected` says so. Otherwise
@@ -41,8 +37,7 @@ class CancelProposal:
     id: ProposalId
 
 
-@dataclass(frozen=True, slots=True)
-class ReadIndex:
+class ReadIndex(Frozen):
     """A local client wants to read; answered by `Effects.read_ready` or `Effects.rejected` with the same token.
 
     The caller chooses the tokens; each is greater than the one before.
@@ -51,22 +46,19 @@ class ReadIndex:
     token: int
 
 
-@dataclass(frozen=True, slots=True)
-class CancelRead:
+class CancelRead(Frozen):
     """Nobody waits for this read any more. It is not answered, not even by this step."""
 
     token: int
 
 
-@dataclass(frozen=True, slots=True)
-class Persisted:
+class Persisted(Frozen):
     """The persist with this number, and all before it, are durable."""
 
     number: int
 
 
-@dataclass(frozen=True, slots=True)
-class DeliveryPaused:
+class DeliveryPaused(Frozen):
     """The state machine has fallen behind (`paused`), or has caught up.
 
     While paused, `Effects.committed` stays empty, except for entries that are already being loaded.
@@ -75,8 +67,7 @@ class DeliveryPaused:
     paused: bool
 
 
-@dataclass(frozen=True, slots=True)
-class EntriesLoaded:
+class EntriesLoaded(Frozen):
     """The answer to `Effects.load` with the same `generation`: consecutive entries from `first` on.
 
     Empty if `first` has been cut off the log since; a `Compacted` event says so before or soon after.
@@ -87,8 +78,7 @@ class EntriesLoaded:
     entries: tuple[Entry, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class TransferLeadership:
+class TransferLeadership(Frozen):
     """An operator, or a leader that is stopping, wants the node `to` to lead; None picks the most up-to-date voter.
 
     Answered by `Effects.leader_change`, or by `Effects.transfers_refused`.
@@ -97,23 +87,20 @@ class TransferLeadership:
     to: NodeId | None
 
 
-@dataclass(frozen=True, slots=True)
-class PeerUnreachable:
+class PeerUnreachable(Frozen):
     """The link to the peer broke: messages on their way may be lost."""
 
     peer: NodeId
 
 
-@dataclass(frozen=True, slots=True)
-class PeerIntroduced:
+class PeerIntroduced(Frozen):
     """The peer has told its incarnation. A leader records it in the configuration, unless one is recorded already."""
 
     peer: NodeId
     incarnation: Incarnation
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeMembership:
+class ChangeMembership(Frozen):
     """An operator changes the members. Only the leader can do that, and only one change at a time.
 
     Answered by the entry with this id in `Effects.committed`, or by `Effects.changes_refused`.
@@ -123,22 +110,19 @@ class ChangeMembership:
     change: MembershipChange
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotTaken:
+class SnapshotTaken(Frozen):
     """The state after entry `index` is durable outside the log, and `LoadSnapshot` can read it."""
 
     index: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
-class Compacted:
+class Compacted(Frozen):
     """The log store deleted its oldest entries; `first_index` is now the first, at most one after the snapshot."""
 
     first_index: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotLoaded:
+class SnapshotLoaded(Frozen):
     """The answer to `Effects.load_snapshot`: bytes from the requested offset on, with their checksum.
 
     `data` is None if that snapshot no longer exists. `is_last` marks the end of the snapshot; `data` may be empty then.
@@ -150,8 +134,7 @@ class SnapshotLoaded:
     is_last: bool
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotStored:
+class SnapshotStored(Frozen):
     """The answer to `Effects.store_chunk`: this node has stored the first `size` bytes of that snapshot."""
 
     index: LogIndex
@@ -159,8 +142,7 @@ class SnapshotStored:
     size: int
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotInstalled:
+class SnapshotInstalled(Frozen):
     """The answer to `Effects.install`. If not `installed`, the bytes were not a valid snapshot and were deleted."""
 
     index: LogIndex

@@ -35,6 +35,7 @@ import msgpack
 
 from mynode.base import limits
 from mynode.base.errors import ProtocolViolationError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId
 from mynode.base.invariant import invariant
 from mynode.raft.messages import Entry, EntryKind
@@ -66,8 +67,7 @@ class ChangeRefusal(Enum):
     OVERTAKEN = "another leader's entries took its place"
 
 
-@dataclass(frozen=True, slots=True)
-class MembershipChange:
+class MembershipChange(Frozen):
     """One step from one configuration to the next. Only `ADD_LEARNER` uses `address`."""
 
     kind: ChangeKind

@@ -1,16 +1,20 @@
 """The messages between Raft nodes, and the entries of the log.
 
 Each message is a frozen class of the closed union `Message`. Sender and receiver are named beside the message, in
-`events.Receive` and `effects.Send`. No voter sends a message with term 0.
+`events.Receive` and `effects.Send`. No voter sends a message with term 0. The tags and the order of the fields
+are those on the wire (`mynode.rpc.raft_codec`).
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import IntEnum
-from typing import TypeAlias
+from typing import Annotated, TypeAlias
 
-from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
+from msgspec import Meta
+
+from mynode.base.frozen import Frozen
+from mynode.base.ids import LogIndex, Natural, NodeId, ProposalId, Term
+from mynode.base.limits import MAX_TIME_MS
 
 
 class EntryKind(IntEnum):
@@ -24,8 +28,7 @@ class EntryKind(IntEnum):
     """A configuration, see `membership`; in use from the moment it is appended. Every log begins with one."""
 
 
-@dataclass(frozen=True, slots=True)
-class Entry:
+class Entry(Frozen, gc=False):
     """One entry of the raft log.
 
     Attributes:
@@ -39,11 +42,10 @@ class Entry:
     kind: EntryKind
     proposal_id: ProposalId
     payload: bytes
-    time_ms: int = 0
+    time_ms: Annotated[int, Meta(ge=0, le=MAX_TIME_MS)] = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Proposal:
+class Proposal(Frozen):
     """A payload that its proposer wants in the log; its entry carries the same `id` and `kind`."""
 
     id: ProposalId
@@ -51,8 +53,7 @@ class Proposal:
     payload: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class VoteRequest:
+class VoteRequest(Frozen, tag=1):
     """Asks for a vote (section 5.2) or, with `pre_vote`, whether the receiver would vote (dissertation 9.6).
 
     `term` is the term of the election. For a pre-vote that is the sender's term + 1, which it has not entered.
@@ -66,8 +67,7 @@ class VoteRequest:
     transfer: bool
 
 
-@dataclass(frozen=True, slots=True)
-class VoteResponse:
+class VoteResponse(Frozen, tag=2):
     """The answer to a `VoteRequest`. A granted pre-vote has the term of the request, all others the voter's term."""
 
     term: Term
@@ -75,19 +75,17 @@ class VoteResponse:
     granted: bool
 
 
-@dataclass(frozen=True, slots=True)
-class AppendRequest:
+class AppendRequest(Frozen, tag=3):
     """Entries that follow the entry (`prev_index`, `prev_term`), and the commit index. Without entries, a probe."""
 
     term: Term
     prev_index: LogIndex
     prev_term: Term
-    entries: tuple[Entry, ...]
     commit: LogIndex
+    entries: tuple[Entry, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class AppendResponse:
+class AppendResponse(Frozen, tag=4):
     """Accepted: the sender's log equals the leader's up to `match_index`, and is durable up to there.
 
     Rejected: the sender's log has no entry (`prev_index`, `prev_term`) as in the request whose `prev_index` is
@@ -103,8 +101,7 @@ class AppendResponse:
     hint_term: Term
 
 
-@dataclass(frozen=True, slots=True)
-class Heartbeat:
+class Heartbeat(Frozen, tag=5):
     """Keeps followers from campaigning. They echo `round`, which confirms leadership for read index (section 8).
 
     `commit` is at most the index up to which the leader knows the follower's log to be equal. A heartbeat with round 0
@@ -113,11 +110,10 @@ class Heartbeat:
 
     term: Term
     commit: LogIndex
-    round: int
+    round: Natural
 
 
-@dataclass(frozen=True, slots=True)
-class HeartbeatResponse:
+class HeartbeatResponse(Frozen, tag=6):
     """Echoes the heartbeat's `round`, and helps the leader to notice lost messages.
 
     `last_index` is the newest index that an accepted append of this term reached, durable or not; 0 before the first.
@@ -125,45 +121,40 @@ class HeartbeatResponse:
     """
 
     term: Term
-    round: int
+    round: Natural
     last_index: LogIndex
-    promise_ms: int
+    promise_ms: Natural
 
 
-@dataclass(frozen=True, slots=True)
-class ReadIndexRequest:
+class ReadIndexRequest(Frozen, tag=7):
     """A follower asks the leader for a read index; `token` identifies the follower's batch of reads."""
 
     term: Term
-    token: int
+    token: Natural
 
 
-@dataclass(frozen=True, slots=True)
-class ReadIndexResponse:
+class ReadIndexResponse(Frozen, tag=8):
     """`index` is the read index for the batch `token`; 0 means that the sender does not lead."""
 
     term: Term
-    token: int
+    token: Natural
     index: LogIndex
 
 
-@dataclass(frozen=True, slots=True)
-class ForwardProposals:
+class ForwardProposals(Frozen, tag=9):
     """A follower's proposals, for the leader to append."""
 
     term: Term
     proposals: tuple[Proposal, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class TimeoutNow:
+class TimeoutNow(Frozen, tag=10):
     """The leader hands over: the receiver campaigns at once (dissertation 3.10)."""
 
     term: Term
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotChunk:
+class SnapshotChunk(Frozen, tag=11):
     """A part of the snapshot up to the entry (`index`, `index_term`), for a follower that needs older entries.
 
     `data` are the snapshot's bytes from `offset` on, and `checksum` is over them. Without data, and if not `is_last`,
@@ -175,14 +166,13 @@ class SnapshotChunk:
     index: LogIndex
     index_term: Term
     membership: bytes
-    offset: int
+    offset: Natural
     data: bytes
-    checksum: int
+    checksum: Natural
     is_last: bool
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotResponse:
+class SnapshotResponse(Frozen, tag=12):
     """The sender has stored the first `size` bytes of the snapshot (`index`, `index_term`).
 
     After the last chunk, it sends an `AppendResponse` instead, once the snapshot is installed.
@@ -191,11 +181,10 @@ class SnapshotResponse:
     term: Term
     index: LogIndex
     index_term: Term
-    size: int
+    size: Natural
 
 
-@dataclass(frozen=True, slots=True)
-class Removed:
+class Removed(Frozen, tag=13):
     """The leader tells the receiver that it is not in the committed configuration, which is the entry at `index`."""
 
     term: Term
@@ -203,15 +192,15 @@ class Removed:
 
 
 Message: TypeAlias = (
-    VoteRequest
-    | VoteResponse
-    | AppendRequest
+    AppendRequest
     | AppendResponse
     | Heartbeat
     | HeartbeatResponse
     | ReadIndexRequest
     | ReadIndexResponse
     | ForwardProposals
+    | VoteRequest
+    | VoteResponse
     | TimeoutNow
     | SnapshotChunk
     | SnapshotResponse

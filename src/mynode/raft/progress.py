@@ -40,6 +40,10 @@ class Progress:
         self.ask_again = False
         """The follower holds entries whose acknowledgement was lost; an empty append makes it repeat that."""
         self.commit_sent: LogIndex = 0
+        self.sends = 0
+        """In how many steps of this tick it was sent entries or a commit index."""
+        self.has_clients_until = 0
+        """Until this tick, its clients probably wait for entries."""
         self.heard_at = now
         self.answered_round = 0
         self.promised_round = 0

@@ -8,7 +8,9 @@ send again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from operator import attrgetter
+from typing import Final
 
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.invariant import invariant
@@ -30,6 +32,10 @@ from mynode.raft.messages import (
 from mynode.raft.progress import Progress, ProgressState
 from mynode.raft.snapshots import SnapshotSender
 from mynode.raft.state import NodeState
+
+_quickness: Final = attrgetter("answered_round", "heard_at", "match_index")
+_furthest: Final = attrgetter("match_index", "has_clients_until")
+"""These sort peers by how soon they will probably answer a heartbeat, and an append."""
 
 
 class Leadership:
@@ -64,6 +70,8 @@ class Leadership:
     def tick(self) -> None:
         """Send heartbeats when they are due, and give up a transfer that takes too long."""
         state = self._state
+        for progress in self.progress.values():
+            progress.sends = 0
         if self._transfer_to is not None and state.now >= self._transfer_until:
             self._give_up_transfer(TransferRefusal.GIVEN_UP)
         if state.now >= self._next_heartbeat:
@@ -92,10 +100,14 @@ class Leadership:
 
         If one of them has failed, the next round with all members confirms this one too.
         """
+        return self._begin_round(self._quorum(_quickness))
+
+    def _quorum(self, key: Callable[[Progress], tuple[int, ...]]) -> list[Progress]:
+        """The voters with the highest keys that are a quorum with this node."""
         voters = self._state.membership.voters
         others = [progress for progress in self.progress.values() if progress.peer in voters]
-        others.sort(key=_quickness, reverse=True)
-        return self._begin_round(others[: self._state.quorum - self._state.is_voter])
+        others.sort(key=key, reverse=True)
+        return others[: self._state.quorum - self._state.is_voter]
 
     def _begin_round(self, peers: Iterable[Progress]) -> int:
         state = self._state
@@ -209,13 +221,57 @@ class Leadership:
 
     # --- appends -----------------------------------------------------------------------------------------------------
 
+    def has_clients(self, peer: NodeId) -> None:
+        """The peer has forwarded a write or a read."""
+        if peer in self.progress:
+            self.progress[peer].has_clients_until = self._state.now + self._state.config.election_ticks
+
     def send_appends(self) -> None:
-        """Send every follower the entries it may get now. Followers at the same index share one message object."""
+        """Send every follower the entries it may get now. Followers at the same index share one message object.
+
+        A message costs much more than an entry in it. So a busy leader hurries only where somebody waits (the "thrifty"
+        rule of Moraru et al. 2013). The other followers get everything with the next tick. With five nodes:
+
+        | follower                                    | gets entries       | gets the commit index              |
+        |---------------------------------------------|--------------------|------------------------------------|
+        | has clients, or is to lead                  | at once            | at once                            |
+        | one of the two quickest, which are a quorum | at once            | with the next entries or tick      |
+        | any other                                   | with the next tick | with the next tick                 |
+
+        If a quick follower fails, another one overtakes it with the next tick, and takes its place.
+        """
+        state = self._state
         requests: dict[LogIndex, AppendRequest] = {}
+        sent, last_index = state.effects.send, state.log.last_index
+        quorum: list[Progress] | None = None
         for progress in self.progress.values():
-            self._send_appends_to(progress, requests)
+            if (
+                progress.commit_sent == last_index
+                and progress.state is ProgressState.REPLICATE
+                and not progress.ask_again
+            ):
+                continue
+            before = len(sent)
+            if self._is_in_a_hurry(progress):
+                self._send_appends_to(progress, requests)
+                self._send_commit(progress)
+            elif progress.next_index <= last_index and progress in (quorum := quorum or self._quorum(_furthest)):
+                self._send_appends_to(progress, requests)
+            progress.sends += len(sent) > before
         if self._transfer_to is not None:
             self._tell_successor(self._transfer_to)
+
+    def _is_in_a_hurry(self, progress: Progress) -> bool:
+        """Whether the follower gets everything at once: also if the leader is not busy, or if it is catching up."""
+        state = self._state
+        return (
+            progress.sends < state.config.unhurried_sends
+            or progress.has_clients_until > state.now
+            or progress.peer == self._transfer_to
+            or progress.state is not ProgressState.REPLICATE
+            or progress.next_index
+            < max(state.log.tail_start, state.log.last_index - state.config.caught_up_entries // 2)
+        )
 
     def _send_appends_to(self, progress: Progress, requests: dict[LogIndex, AppendRequest]) -> None:
         state = self._state
@@ -235,8 +291,11 @@ class Leadership:
                 self._begin_snapshot(progress)  # the window is full, and the log was cut beyond it
                 return
             state.send(progress.peer, self._append_after(progress.next_index - 1, ()))
+
+    def _send_commit(self, progress: Progress) -> None:
+        state = self._state
         commit = min(state.commit, progress.match_index)
-        if commit > progress.commit_sent:
+        if commit > progress.commit_sent and progress.state is ProgressState.REPLICATE:
             progress.commit_sent = commit
             state.send(progress.peer, Heartbeat(state.term, commit, 0))
 
@@ -272,7 +331,7 @@ class Leadership:
 
     def _append_after(self, prev_index: LogIndex, entries: tuple[Entry, ...]) -> AppendRequest:
         state = self._state
-        return AppendRequest(state.term, prev_index, state.log.term_at(prev_index), entries, state.commit)
+        return AppendRequest(state.term, prev_index, state.log.term_at(prev_index), state.commit, entries)
 
     # --- membership --------------------------------------------------------------------------------------------------
 
@@ -451,8 +510,3 @@ class Leadership:
             invariant(progress.match_index <= log.last_index, "a follower matches what the leader has")
             invariant(progress.next_index <= log.last_index + 1, "nothing was sent that is not in the log")
             invariant(len(progress.inflight) <= state.config.max_inflight_appends, "the window is kept")
-
-
-def _quickness(progress: Progress) -> tuple[int, int, LogIndex]:
-    """Sorts peers by how likely they are to answer soon, judging by their last answers."""
-    return progress.answered_round, progress.heard_at, progress.match_index

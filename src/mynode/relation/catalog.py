@@ -262,7 +262,7 @@ def _database(source: ReadView | Transaction, number: DatabaseId, name: str) -> 
 def changes_catalog(transaction: Transaction) -> bool:
     """Whether the transaction has changed the catalog so far."""
     database, written = transaction.database, transaction.writes.values
-    return changed_key(database) in written or temporary_changed_key(database) in written
+    return bool(written) and (changed_key(database) in written or temporary_changed_key(database) in written)
 
 
 def read_catalog(transaction: Transaction) -> None:

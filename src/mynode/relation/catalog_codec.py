@@ -313,7 +313,7 @@ def _decode_sequence(fields: _Fields) -> Sequence:
     return Sequence(**{**fields, "type": _decode_type(fields["type"]), **_decode_access(fields)})
 
 
-_SEQUENCE_FIELDS: Final = Sequence.__slots__
+_SEQUENCE_FIELDS: Final = Sequence.__struct_fields__
 
 
 _TYPE_NAMES: Final = {

@@ -7,10 +7,10 @@ ranges of keys, and finds the row of a key.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from struct import Struct
 from typing import Final, NamedTuple, TypeAlias, cast
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
@@ -44,8 +44,7 @@ class Bound(NamedTuple):
     inclusive: bool
 
 
-@dataclass(frozen=True, slots=True)
-class AccessPath:
+class AccessPath(Frozen):
     """An order in which a table's rows can be read.
 
     Attributes:

@@ -26,7 +26,7 @@ import msgpack
 from mynode.base.limits import MAX_ROW_BYTES, MIB
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.relation.schema import Table
-from mynode.values.packing import pack_value, unpack_value
+from mynode.values.packing import pack, unpack_value
 from mynode.values.types import Row, Value
 
 RecordDecoder: TypeAlias = Callable[[bytes], Row]
@@ -53,7 +53,7 @@ def decode_records(records: Sequence[bytes]) -> list[Row]:
 
 def encode_record(values: Row) -> bytes:
     """The record of the values by slot. Raises `ProgramLimitExceededError` if it exceeds `limits.MAX_ROW_BYTES`."""
-    record: bytes = msgpack.packb(values, default=pack_value)
+    record = pack(values)
     if len(record) > MAX_ROW_BYTES:
         raise ProgramLimitExceededError(f"a row of {len(record)} bytes is over the limit of {MAX_ROW_BYTES}")
     return record

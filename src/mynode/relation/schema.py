@@ -7,10 +7,11 @@ their position, those of other tables by name. A view also stores what the names
 from __future__ import annotations
 
 from collections.abc import Container, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import Enum
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, Grant
@@ -39,8 +40,7 @@ class ReferentialAction(Enum):
     SET_DEFAULT = "SET DEFAULT"
 
 
-@dataclass(frozen=True, slots=True)
-class Sequence:
+class Sequence(Frozen):
     """A sequence. The numbers of its counter, 1, 2, 3, …, stand for `first`, `first` + `increment`, and so on.
 
     A sequence has a record of its own. Columns that take numbers from it have copies of it, so an INSERT reads only the
@@ -97,8 +97,7 @@ class Sequence:
         return begin + (count - 1 - in_first_round) % in_each_round * self.increment
 
 
-@dataclass(frozen=True, slots=True)
-class Column:
+class Column(Frozen):
     """A column of a table.
 
     Attributes:
@@ -123,8 +122,7 @@ class Column:
     generated: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class PrimaryKey:
+class PrimaryKey(Frozen):
     """A primary key. `columns` are positions in the table, in the order of the key.
 
     Attributes:
@@ -142,8 +140,7 @@ EXPRESSION: Final = -1
 """The position of a `KeyColumn` that is an expression."""
 
 
-@dataclass(frozen=True, slots=True)
-class KeyColumn:
+class KeyColumn(Frozen):
     """A column of an index or a primary key, by its position in the table, and how it is sorted.
 
     Attributes:
@@ -157,8 +154,7 @@ class KeyColumn:
     expression: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Index:
+class Index(Frozen):
     """An index: one entry for each row, in the order of the columns. A partial index has only some of the rows.
 
     Attributes:
@@ -189,8 +185,7 @@ class Index:
         return (*of_columns, *(() if self.condition is None else (self.condition,)))
 
 
-@dataclass(frozen=True, slots=True)
-class Check:
+class Check(Frozen):
     """A condition that must not be FALSE for any row, as SQL text."""
 
     name: str
@@ -198,8 +193,7 @@ class Check:
     comment: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class ForeignKey:
+class ForeignKey(Frozen):
     """A foreign key: `table` must have a row with the same values, unless one of the values is NULL.
 
     Attributes:
@@ -230,8 +224,7 @@ class OnCommit(Enum):
     DROP = "DROP"
 
 
-@dataclass(frozen=True, slots=True)
-class Table:
+class Table(Frozen):
     """A table. If it has no primary key, its rows have a row id instead, which statements cannot see.
 
     Attributes:
@@ -287,16 +280,14 @@ class Table:
         return next((index for index in self.indexes if index.name == name), None)
 
 
-@dataclass(frozen=True, slots=True)
-class ViewColumn:
+class ViewColumn(Frozen):
     """A column of a view."""
 
     name: str
     type: SqlType
 
 
-@dataclass(frozen=True, slots=True)
-class ViewUse:
+class ViewUse(Frozen):
     """A table or view that a view's query uses.
 
     Attributes:
@@ -311,8 +302,7 @@ class ViewUse:
     columns: tuple[tuple[str, int], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class View:
+class View(Frozen):
     """A view: a query with a name. The views and tables of a schema share one namespace.
 
     Attributes:
@@ -339,8 +329,7 @@ class View:
         return any(use.table in keys for use in self.uses)
 
 
-@dataclass(frozen=True, slots=True)
-class UserType:
+class UserType(Frozen):
     """A type of a schema: an enumerated type, or a domain.
 
     A column of a domain has its type and its rules, in which VALUE stands for the column.
@@ -356,8 +345,7 @@ class UserType:
     checks: tuple[Check, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Schema:
+class Schema(Frozen):
     """A namespace for relations. `id` is never used again after the schema is dropped; that of `public` is `NO_ID`."""
 
     id: int
@@ -368,8 +356,7 @@ class Schema:
     types: tuple[UserType, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Database:
+class Database(Frozen):
     """A database. At first, everybody can connect."""
 
     id: DatabaseId = FIRST_DATABASE

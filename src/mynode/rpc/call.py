@@ -24,7 +24,7 @@ from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedEr
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
 from mynode.rpc.bridge import Crossing, await_in_asyncio, in_asyncio
-from mynode.rpc.direct import buffer_of
+from mynode.rpc.direct import buffer_of, send_nowait
 from mynode.rpc.errors import error_of
 from mynode.rpc.generated.mynode.v1 import GreetRequest
 from mynode.rpc.http2 import BoundedChannel
@@ -172,7 +172,7 @@ class StreamCall(Generic[Request, Response]):
         self._method = method
         self._address = address
         self._codec = MessageCodec()
-        self._received: Crossing[Response] = Crossing(self._taken)
+        self._received: Crossing[bytes] = Crossing(self._taken)
         self._stream: Stream[Request, Response] | None = None
         self._accepted = trio.Event()
         self._error: ConnectionFailedError | None = None
@@ -204,12 +204,9 @@ class StreamCall(Generic[Request, Response]):
             self._end(error)
 
     async def _receive_all(self, stream: Stream[Request, Response]) -> None:
-        await buffer_of(stream_of(stream)).deliver(self._receive, holds_back=True)
+        await buffer_of(stream_of(stream)).deliver(self._received.put, holds_back=True)
         # When this leaves the call, grpclib replaces it by the error in the trailing metadata, if there is one.
         raise StreamTerminatedError("the stream ended")
-
-    def _receive(self, data: bytes) -> None:
-        self._received.put(self._codec.decode(data, self._method.response))
 
     def _taken(self) -> None:
         if self._stream is not None:
@@ -228,6 +225,12 @@ class StreamCall(Generic[Request, Response]):
         await self._accepted.wait()
         if self._error is not None:
             raise self._error
+
+    def send_nowait(self, message: bytes) -> bool:
+        """Send one encoded message if that needs no waiting; otherwise return False."""
+        if self._error is not None or self._stream is None or self._sending is not None:
+            return False
+        return send_nowait(stream_of(self._stream), message)
 
     async def send(self, message: Request | Encoded) -> None:
         """Send one message; waits while the other side reads too slowly. Only one task may send at a time.
@@ -257,7 +260,18 @@ class StreamCall(Generic[Request, Response]):
 
     async def receive(self) -> list[Response]:
         """Wait for a message, then take all that have arrived; raises like `send`."""
+        return list(map(self.decode, await self.receive_encoded()))
+
+    async def receive_encoded(self) -> list[bytes]:
+        """Like `receive`, without decoding the messages."""
         return await self._received.take()
+
+    def decode(self, data: bytes) -> Response:
+        """Decode a received message; raises `NodeRefusedError`."""
+        try:
+            return self._codec.decode(data, self._method.response)
+        except GRPCError as failure:
+            raise NodeRefusedError(f"{self._address}: {failure.message}") from failure
 
 
 @asynccontextmanager

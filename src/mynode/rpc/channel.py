@@ -13,6 +13,7 @@ from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.methods import SESSION
 from mynode.rpc.operator import ask_status
+from mynode.rpc.protobuf import SESSION_BATCH, delimited, only_value
 from mynode.rpc.session_codec import MAX_REQUEST_BYTES, decode_replies, encode_request, pack_batches
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
 
@@ -63,7 +64,8 @@ class GrpcSessionStream:
             SqlError: a request cannot be encoded (see `encode_request`); nothing was sent.
         """
         for batch in pack_batches([encode_request(request) for request in requests], MAX_REQUEST_BYTES):
-            await self._call.send(SessionFrame(batch=batch))
+            if not self._call.send_nowait(delimited(SESSION_BATCH, batch)):
+                await self._call.send(SessionFrame(batch=batch))
 
     async def receive(self) -> list[StatementReply | KnownMembers]:
         """Wait for a frame, then take all that have arrived.
@@ -72,13 +74,16 @@ class GrpcSessionStream:
             ConnectionFailedError: the stream is broken or was closed.
             ProtocolViolationError: the node sent an invalid frame.
         """
-        frames = await self._call.receive()
         received: list[StatementReply | KnownMembers] = []
-        for frame in frames:
-            if frame.members:
-                received.append(KnownMembers(frame.members_index, tuple(frame.members)))
-            if frame.batch:
-                received.extend(decode_replies(frame.batch))
+        for data in await self._call.receive_encoded():
+            batch = only_value(SESSION_BATCH, data)
+            if batch is None:
+                frame = self._call.decode(data)
+                batch = frame.batch
+                if frame.members:
+                    received.append(KnownMembers(frame.members_index, tuple(frame.members)))
+            if batch:
+                received += decode_replies(batch)
         return received
 
     async def close(self) -> None:

@@ -5,6 +5,10 @@ grpclib wakes an asyncio task twice per message, for its length and for its byte
 
 A gRPC message consists of a byte that is 1 if it is compressed (which this server does not offer), its length as 4
 bytes, big-endian, and its bytes.
+
+Messages travel in DATA frames of HTTP/2 (RFC 9113, section 6.1): 3 bytes of length, the type 0, a byte of flags, a
+stream id of 4 bytes, and the data. h2 takes longer for a frame than Raft takes for the message in it. So whole frames
+without flags are read and written here, and h2 only counts their bytes. All other frames take the usual way.
 """
 
 from __future__ import annotations
@@ -16,12 +20,15 @@ from typing import Final
 
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
-from grpclib.protocol import Stream
+from grpclib.protocol import EventsProcessor, Stream
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_REQUEST_FRAME_BYTES
+from mynode.rpc.internals import count_received, count_sent, http2_of, transport_of
 
 PREFIX: Final = Struct(">?I")
+_FRAME: Final = Struct(">IBI")
+"""The header of a frame: 256 * length + type, flags, stream id."""
 ACKNOWLEDGED_AT_ONCE: Final = 16 * KIB
 """Received bytes are acknowledged in steps of this size: small enough that the unacknowledged rest of all streams of a
 connection, 100 at most, never fills its window."""
@@ -73,7 +80,8 @@ class DirectBuffer:
             except Exception as error:
                 self._data.clear()
                 self._end.set_exception(error)
-        self._tell_kept()
+        if self._data or self._kept:
+            self._tell_kept()
         if self._end is not None and (not self._holds_back or self._end.done()):
             self.acknowledge()
 
@@ -176,3 +184,32 @@ def buffer_of(stream: Stream) -> DirectBuffer:
     """The buffer of a stream, which must belong to one of our connections."""
     buffer = stream.buffer
     return buffer if isinstance(buffer, DirectBuffer) else unreachable("every stream has a `DirectBuffer`")
+
+
+def receive_plain_frames(processor: EventsProcessor, data: bytes) -> bytes:
+    """Hand the DATA frames at the beginning of `data` to their streams. Returns the rest, which is for h2."""
+    start, http2 = 0, http2_of(processor.connection)
+    while (body := start + _FRAME.size) <= len(data):
+        length_and_type, flags, stream_id = _FRAME.unpack_from(data, start)
+        size, stream = length_and_type >> 8, processor.streams.get(stream_id)
+        if length_and_type & 0xFF or flags or stream is None or body + size > len(data):
+            break
+        if not count_received(http2, stream_id, size):
+            break
+        start = body + size
+        stream.buffer.add(data[body:start], size)
+    return data[start:]
+
+
+def send_nowait(stream: Stream, message: bytes) -> bool:
+    """Send an encoded message in one frame. Returns False, and sends nothing, if that is not possible now.
+
+    The stream's headers must be sent, and no other message may be half sent.
+    """
+    connection, size = stream.connection, PREFIX.size + len(message)
+    if stream.id is None or connection.is_closing() or not connection.write_ready.is_set():
+        return False
+    if not count_sent(http2_of(connection), stream.id, size):
+        return False
+    transport_of(connection).write(_FRAME.pack(size << 8, 0, stream.id) + PREFIX.pack(False, len(message)) + message)
+    return True

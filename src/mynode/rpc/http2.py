@@ -42,7 +42,7 @@ from mynode.base.limits import (
     MIB,
 )
 from mynode.base.seldom import Seldom
-from mynode.rpc.direct import DirectBuffer, buffer_of, check_size
+from mynode.rpc.direct import DirectBuffer, buffer_of, check_size, receive_plain_frames
 from mynode.rpc.internals import Servable, configuration, http2_of, incomplete_bytes
 
 log = structlog.get_logger(__name__)
@@ -61,6 +61,8 @@ HANDSHAKE_TIMEOUT_S: Final = 10.0
 """For TLS."""
 PING: Final = b"mynode??"
 """A ping has exactly eight bytes."""
+READ_BYTES: Final = 64 * KIB
+"""The most that is read at once. For asyncio's 256 KiB, malloc maps and unmaps memory with each read."""
 WRITE_BUFFER_BYTES: Final = 1 * MIB
 """Writers wait while more than this waits to be sent."""
 
@@ -300,6 +302,8 @@ class BoundedProtocol(H2Protocol):
         )
         # Otherwise h2 would accept long frames only after the read in which our settings are acknowledged.
         http2.max_inbound_frame_size = HTTP2_FRAME_BYTES
+        if hasattr(transport, "max_size"):
+            transport.max_size = READ_BYTES
         self._transport.set_write_buffer_limits(high=WRITE_BUFFER_BYTES)
         self.connection = BoundedConnection(http2, self._transport, config=self.config)
         self.processor = TolerantProcessor(self.handler, self.connection)
@@ -318,6 +322,9 @@ class BoundedProtocol(H2Protocol):
             return
         self._silent_rounds = 0
         try:
+            data = receive_plain_frames(self.processor, data)
+            if not data and self.connection.kept_bytes <= MIN_KEPT_BYTES and self.connection.write_ready.is_set():
+                return
             for event in self.connection.feed(data):
                 self.processor.process(event)
             if not self.connection.is_closing():

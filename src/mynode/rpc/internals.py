@@ -16,10 +16,12 @@ from grpclib.server import Server
 from grpclib.server import Stream as ServerCall
 from h2.connection import H2Connection
 from h2.frame_buffer import FrameBuffer
+from h2.stream import H2Stream, StreamState
 
 PRIVATE: Final = {
     Connection: ("_connection", "_transport"),
-    H2Connection: ("incoming_buffer",),
+    H2Connection: ("incoming_buffer", "_inbound_flow_control_window_manager"),
+    H2Stream: ("state_machine", "outbound_flow_control_window", "_inbound_window_manager", "_expected_content_length"),
     Server: ("_handlers", "_protocol_factory"),
     Channel: ("_protocol_factory",),
     ServerCall: ("_stream",),
@@ -29,6 +31,7 @@ PRIVATE: Final = {
     grpclib.utils: ("_current_task",),
 }
 """The private attributes by class or module. `BoundedServer` and `BoundedChannel` override `_protocol_factory`."""
+_OPEN: Final = StreamState.OPEN
 
 
 def find_tasks_of_trio_asyncio() -> None:
@@ -76,3 +79,36 @@ def incomplete_bytes(http2: H2Connection) -> tuple[int, int]:
     """The received length of an incomplete frame, and the length of headers that are not complete."""
     incoming = http2.incoming_buffer
     return len(incoming._data), sum([len(frame.data) for frame in incoming._headers_buffer])
+
+
+def count_received(http2: H2Connection, stream_id: int, size: int) -> bool:
+    """Count a DATA frame without flags for flow control, as if h2 had read it. Raises `FlowControlError`.
+
+    Returns False if h2 must read the bytes itself: it is within a frame or headers, or has more to check.
+    """
+    stream, incoming = http2.streams.get(stream_id), http2.incoming_buffer
+    if stream is None or incoming._data or incoming._headers_buffer or size > http2.max_inbound_frame_size:
+        return False
+    machine = stream.state_machine
+    if machine.state is not _OPEN or not machine.headers_received or stream._expected_content_length is not None:
+        return False
+    http2._inbound_flow_control_window_manager.window_consumed(size)
+    stream._inbound_window_manager.window_consumed(size)
+    return True
+
+
+def count_sent(http2: H2Connection, stream_id: int, size: int) -> bool:
+    """Count a DATA frame for flow control, as if h2 had sent it. Returns False if it must not be sent now."""
+    stream = http2.streams.get(stream_id)
+    if stream is None or stream.state_machine.state is not _OPEN or size > http2.max_outbound_frame_size:
+        return False
+    if size > stream.outbound_flow_control_window or size > http2.outbound_flow_control_window:
+        return False
+    stream.outbound_flow_control_window -= size
+    http2.outbound_flow_control_window -= size
+    return True
+
+
+def transport_of(connection: Connection) -> asyncio.Transport:
+    """The transport of an open connection."""
+    return connection._transport

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from typing import Final
 
 from mynode.actors.ports import NodeIdentity, PeerMessage, PeerStream
 from mynode.base.access import Access
@@ -19,11 +18,8 @@ from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import PeerFrame, StreamResponse
 from mynode.rpc.methods import PEER_STREAM
 from mynode.rpc.peer_codec import encode_peer_messages
-from mynode.rpc.protobuf import Encoded, delimited
-from mynode.rpc.session_codec import MAX_REQUEST_BYTES, pack_batches
-
-_BATCH_FIELD: Final = 4
-"""The number of the field `PeerFrame.batch`, which is encoded by hand, in a tenth of the time."""
+from mynode.rpc.protobuf import PEER_BATCH, Encoded, delimited
+from mynode.rpc.session_codec import MAX_REQUEST_BYTES, pack_batch, pack_batches
 
 
 class GrpcPeerTransport:
@@ -87,6 +83,17 @@ class _GrpcPeerStream:
     async def send(self, messages: Sequence[PeerMessage]) -> None:
         """See `PeerStream.send`. Uses several frames if one is too small."""
         for batch in pack_batches(encode_peer_messages(messages), MAX_REQUEST_BYTES):
-            self._measures.frames[self._peer] += 1
-            self._measures.sent_bytes[self._peer] += len(batch)
-            await self._call.send(Encoded(delimited(_BATCH_FIELD, batch)))
+            self._count(batch)
+            await self._call.send(Encoded(delimited(PEER_BATCH, batch)))
+
+    def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
+        """See `PeerStream.send_nowait`."""
+        batch = pack_batch(encode_peer_messages(messages))
+        if not self._call.send_nowait(delimited(PEER_BATCH, batch)):
+            return False
+        self._count(batch)
+        return True
+
+    def _count(self, batch: bytes) -> None:
+        self._measures.frames[self._peer] += 1
+        self._measures.sent_bytes[self._peer] += len(batch)

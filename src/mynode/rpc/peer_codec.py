@@ -41,7 +41,8 @@ from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_TIME_MS
 from mynode.machine.outcomes import Committed, Refused
-from mynode.rpc.raft_codec import decode_message, encode_messages
+from mynode.raft.messages import Message
+from mynode.rpc.raft_codec import decode_message, decode_messages, encode_message
 from mynode.rpc.session_codec import decode_requests, encode_request
 from mynode.rpc.unpacking import unpack_items
 from mynode.session.api import StatementRequest
@@ -67,17 +68,14 @@ _OtherMessage: TypeAlias = LaneMessage | PrecedenceMessage | ClaimMessage | Trac
 
 def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
     """Encode each message as an item of a batch; those of Raft come first."""
-    for_raft = []
+    for_raft: list[bytes] = []
     others = []
     for message in messages:
-        match message:
-            case LaneRequest() | LaneResponse() | PrecedenceRequest() | PrecedenceResponse() | ClockReading():
-                others.append(_encode(message))
-            case ClaimRequest() | ClaimResponse() | TraceRequest() | TraceResponse():
-                others.append(_encode(message))
-            case _:
-                for_raft.append(message)
-    return encode_messages(for_raft) + others
+        if isinstance(message, Message):
+            for_raft += encode_message(message)
+        else:
+            others.append(_encode(message))
+    return for_raft + others
 
 
 def _encode(message: _OtherMessage) -> bytes:
@@ -112,7 +110,7 @@ def _encode(message: _OtherMessage) -> bytes:
 
 def decode_peer_messages(batch: bytes) -> tuple[PeerMessage, ...]:
     """Decode the messages of one frame, in order; raises `ProtocolViolationError`."""
-    return tuple(map(_decode, unpack_items(batch)))
+    return decode_messages(batch) or tuple(map(_decode, unpack_items(batch)))
 
 
 def _decode(item: object) -> PeerMessage:

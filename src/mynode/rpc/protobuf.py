@@ -6,20 +6,22 @@ https://protobuf.dev/programming-guides/encoding.
 
 from __future__ import annotations
 
-from typing import Final, Protocol, TypeVar, cast
+from typing import Final, Protocol, TypeVar
 
 from grpclib.const import Status
 from grpclib.encoding.base import CodecBase, StatusDetailsCodecBase
 from grpclib.exceptions import GRPCError
 
-from mynode.rpc.generated.mynode.v1 import ErrorDetail, SessionFrame
+from mynode.rpc.generated.mynode.v1 import ErrorDetail
 
 ERROR_DETAIL_URL: Final = "type.googleapis.com/mynode.v1.ErrorDetail"
 
 VARINT: Final = 0
 FIXED64: Final = 1
 DELIMITED: Final = 2
-_FIRST_DELIMITED: Final = 1 << 3 | DELIMITED
+SESSION_BATCH: Final = 1
+PEER_BATCH: Final = 4
+"""The numbers of the fields `SessionFrame.batch` and `PeerFrame.batch`."""
 _LONGEST_LENGTH: Final = 5
 """The maximum number of bytes of an encoded length."""
 
@@ -72,7 +74,7 @@ def field_tag(field: int, wire_type: int) -> int:
 
 def delimited(field: int, value: bytes) -> bytes:
     """Encode a field whose value is bytes, a text or a message."""
-    return bytes((field_tag(field, DELIMITED),)) + varint(len(value)) + value
+    return b"%c%b%b" % (field << 3 | DELIMITED, varint(len(value)), value)
 
 
 def _unless_default(field: int, value: int | bytes) -> bytes:
@@ -82,9 +84,9 @@ def _unless_default(field: int, value: int | bytes) -> bytes:
     return delimited(field, value) if isinstance(value, bytes) else bytes((field_tag(field, VARINT),)) + varint(value)
 
 
-def _only_value(data: bytes) -> bytes | None:
-    """The value of field 1, if the message has only that field, with bytes as its value; otherwise None."""
-    if not data or data[0] != _FIRST_DELIMITED:
+def only_value(field: int, data: bytes) -> bytes | None:
+    """The value of a field, if the message has only that field, with bytes as its value; otherwise None."""
+    if not data or data[0] != field << 3 | DELIMITED:
         return None
     length = shift = 0
     for start, byte in enumerate(data[1 : 1 + _LONGEST_LENGTH], 2):
@@ -101,13 +103,9 @@ class MessageCodec(CodecBase):
     __content_subtype__ = "proto"
 
     def encode(self, message: ProtoMessage, message_type: type[ProtoMessage]) -> bytes:
-        if type(message) is SessionFrame and not message.members:
-            return _unless_default(1, message.batch)
         return message.SerializeToString()
 
     def decode(self, data: bytes, message_type: type[M]) -> M:
-        if message_type is SessionFrame and (batch := _only_value(data)) is not None:
-            return cast(M, SessionFrame(batch=batch))
         try:
             return message_type.FromString(data)
         except Exception as error:  # betterproto2 and protobuf have no common error class

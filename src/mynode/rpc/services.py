@@ -48,7 +48,7 @@ from mynode.rpc.methods import (
     WATCH,
 )
 from mynode.rpc.peer_codec import decode_peer_messages
-from mynode.rpc.protobuf import MessageCodec, ProtoMessage
+from mynode.rpc.protobuf import PEER_BATCH, MessageCodec, ProtoMessage, only_value
 from mynode.rpc.session import SessionCall
 from mynode.rpc.status import members_to_message, status_to_message
 from mynode.rpc.watch import send_reports
@@ -219,13 +219,16 @@ class RaftService:
         await stream.send_message(v1.StreamResponse())
 
     def _receive(self, hello: v1.PeerFrame, refuse: Refuse, data: bytes) -> None:
-        frame = self._codec.decode(data, v1.PeerFrame)
-        if frame.sender or frame.receiver or frame.sender_incarnation:
-            raise ProtocolViolationError(f"a later frame of node {hello.sender}'s stream names a sender")
+        batch = only_value(PEER_BATCH, data)
+        if batch is None:
+            frame = self._codec.decode(data, v1.PeerFrame)
+            if frame.sender or frame.receiver or frame.sender_incarnation:
+                raise ProtocolViolationError(f"a later frame of node {hello.sender}'s stream names a sender")
+            batch = frame.batch
         # The sender's incarnation may have been recorded since the stream began.
         if self._peers.is_known_otherwise(hello.sender, hello.sender_incarnation):
             raise WrongIncarnationError.of(hello.sender)
-        self._peers.receive(hello.sender, decode_peer_messages(frame.batch), refuse)
+        self._peers.receive(hello.sender, decode_peer_messages(batch), refuse)
 
     def _check(self, hello: v1.PeerFrame) -> None:
         """Refuse streams for other nodes, so that a node that was moved or renamed cannot take part in elections."""

@@ -9,10 +9,10 @@ from grpclib.server import Stream
 from mynode.actors.ports import ClientConnection
 from mynode.base.errors import ShuttingDownError
 from mynode.rpc.bridge import in_asyncio, in_trio
-from mynode.rpc.direct import buffer_of
+from mynode.rpc.direct import buffer_of, send_nowait
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.internals import stream_of
-from mynode.rpc.protobuf import MessageCodec, ProtoMessage
+from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, delimited, only_value
 from mynode.rpc.session_codec import decode_requests, encode_reply, pack_batches
 from mynode.session.api import StatementRequest
 
@@ -70,8 +70,8 @@ class SessionCall:
             await asyncio.gather(reader, writer, return_exceptions=True)
 
     def _read(self, data: bytes) -> None:
-        requests = decode_requests(self._codec.decode(data, SessionFrame).batch)
-        self._unanswered += sum(type(request) is StatementRequest for request in requests)
+        requests = decode_requests(only_value(SESSION_BATCH, data) or self._codec.decode(data, SessionFrame).batch)
+        self._unanswered += list(map(type, requests)).count(StatementRequest)
         self._connection.submit(requests)
 
     async def _write(self) -> None:
@@ -84,5 +84,6 @@ class SessionCall:
             elif not replies:
                 return
             for batch in pack_batches([encode_reply(reply) for reply in replies]):
-                await in_asyncio(self._stream.send_message(SessionFrame(batch=batch)))
+                if not send_nowait(stream_of(self._stream), delimited(SESSION_BATCH, batch)):
+                    await in_asyncio(self._stream.send_message(SessionFrame(batch=batch)))
             self._unanswered -= sum(reply.is_final for reply in replies)

@@ -33,18 +33,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import astuple
-from functools import lru_cache
-from typing import Final, TypeGuard, assert_never
+from typing import Annotated, Any, Final, Literal, TypeAlias, TypeVar, assert_never
 
-import msgpack
+import msgspec
+from msgspec import Meta
 
-from mynode.base.errors import ErrorSubject, ProtocolViolationError
+from mynode.base.errors import ProtocolViolationError
+from mynode.base.frozen import Frozen
+from mynode.base.ids import Natural
 from mynode.base.limits import (
     MAX_PARAMETERS,
     MAX_REPLY_FRAME_BYTES,
     MAX_REQUEST_FRAME_BYTES,
     MAX_SESSION_STATE_BYTES,
-    PLAN_CACHE_ENTRIES,
 )
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
 from mynode.rpc.unpacking import unpack_items
@@ -54,7 +55,6 @@ from mynode.session.api import (
     ColumnInfo,
     Completion,
     ErrorInfo,
-    Notice,
     Row,
     SessionRequest,
     StatementReply,
@@ -62,7 +62,7 @@ from mynode.session.api import (
     TransactionStatus,
 )
 from mynode.values.arrays import MAX_DIMENSIONS
-from mynode.values.packing import EXTENSION_TYPES, pack_value, unpack_value
+from mynode.values.packing import EXTENSION_TYPES, pack, unpack_value
 
 SESSION_ID_BYTES: Final = 16
 FRAME_OVERHEAD_BYTES: Final = 64
@@ -70,8 +70,6 @@ FRAME_OVERHEAD_BYTES: Final = 64
 MAX_REQUEST_BYTES: Final = MAX_REQUEST_FRAME_BYTES - FRAME_OVERHEAD_BYTES
 """The largest encoded request that fits a frame."""
 
-_PARTS: Final = 8
-_MOST_PARTS: Final = 10
 _EXECUTE: Final = 1
 _CANCEL: Final = 2
 _CLOSE: Final = 3
@@ -80,9 +78,50 @@ _REPEAT: Final = 4
 _INT64_MIN: Final = -(2**63)
 MAX_NUMBER: Final = 2**63 - 1
 """The largest integer in a request."""
-_UINT64_MAX: Final = 2**64 - 1
 _VALUE_TYPES: Final = frozenset({type(None), bool, int, float, str, bytes, tuple}) | EXTENSION_TYPES
-_TRANSACTION_STATUS: Final[dict[object, TransactionStatus]] = {status.value: status for status in TransactionStatus}
+
+T = TypeVar("T")
+_SessionId: TypeAlias = Annotated[bytes, Meta(min_length=SESSION_ID_BYTES, max_length=SESSION_ID_BYTES)]
+_State: TypeAlias = Annotated[bytes, Meta(max_length=MAX_SESSION_STATE_BYTES)]
+
+
+class _Execute(Frozen):
+    session_id: _SessionId
+    sequence: Natural
+    kind: Literal[1, 4]
+    sql: str
+    parameters: tuple[Any, ...]
+    timeout_ms: Natural
+    is_retry: bool
+    floor: Natural
+    transaction: Natural | None = None
+    state: _State | None = None
+
+
+class _Control(Frozen):
+    session_id: _SessionId
+    sequence: Natural
+    kind: Literal[2, 3]
+
+
+class _Reply(Frozen):
+    session_id: _SessionId
+    sequence: int
+    columns: tuple[ColumnInfo, ...] | None
+    rows: tuple[Any, ...] | None
+    completion: Completion | None
+    error: ErrorInfo | None
+    version: int
+    status: TransactionStatus | None
+    state: _State | None = None
+    timeout_ms: Natural | None = None
+
+
+def _checked(item: object, form: type[T]) -> T:
+    try:
+        return msgspec.convert(item, form, builtin_types=(bytes,))
+    except ValueError as error:
+        raise ProtocolViolationError(f"a session frame contains a malformed item: {error}") from error
 
 
 # --- requests --------------------------------------------------------------------------------------------------------
@@ -113,7 +152,7 @@ def encode_request(request: SessionRequest) -> bytes:
         case _:
             assert_never(request)
     try:
-        encoded: bytes = msgpack.packb(item, default=pack_value)
+        encoded = pack(item)
     except UnicodeEncodeError as error:
         raise InvalidParameterValueError("a text contains a character that UTF-8 cannot encode") from error
     except OverflowError as error:
@@ -130,69 +169,38 @@ def encode_request(request: SessionRequest) -> bytes:
 
 def decode_requests(batch: bytes) -> list[SessionRequest]:
     """Decode the requests of one frame, in order; raises `ProtocolViolationError`."""
-    return [_request(item) for item in _unpack_items(batch)]
+    return list(map(_request, unpack_items(batch, unpack_value)))
 
 
-def _request(item: tuple[object, ...]) -> SessionRequest:
-    # This runs for every statement. Comparing exact types takes half the time of a `match` with class patterns.
-    if len(item) in (_PARTS, _MOST_PARTS):
-        session_id, sequence, kind, sql, parameters, timeout_ms, is_retry, floor, transaction, state = _padded(item)
-        more: tuple[Row, ...] = ()
-        if kind == _REPEAT:
-            kind, (parameters, *others) = _EXECUTE, _rows(parameters)
-            more = tuple(others)
-        if (
-            kind == _EXECUTE
-            and _is_session_id(session_id)
-            and type(sql) is str
-            and type(parameters) is tuple
-            and type(is_retry) is bool
-            and type(sequence) is type(timeout_ms) is type(floor) is int
-            and 0 <= sequence <= MAX_NUMBER
-            and 0 <= timeout_ms <= MAX_NUMBER
-            and 0 <= floor <= MAX_NUMBER
-            and _is_count_or_none(transaction)
-            and _is_state_or_none(state)
-        ):
-            if parameters:
-                _check_parameters(parameters)
-            return StatementRequest(
-                session_id, sequence, sql, parameters, timeout_ms, is_retry, floor, state, transaction, more
-            )
-    elif len(item) == 3:
-        session_id, sequence, kind = item
-        if _is_session_id(session_id) and type(sequence) is int and 0 <= sequence <= MAX_NUMBER:
-            if kind == _CANCEL:
-                return CancelRequest(session_id, sequence)
-            if kind == _CLOSE:
-                return CloseRequest(session_id)
-    raise ProtocolViolationError("a session frame contains an item that is not a request")
+def _request(item: object) -> SessionRequest:
+    if type(item) is tuple and len(item) == 3:
+        control = _checked(item, _Control)
+        if control.kind == _CANCEL:
+            return CancelRequest(control.session_id, control.sequence)
+        return CloseRequest(control.session_id)
+    sent = _checked(item, _Execute)
+    rows = _rows(sent.parameters) if sent.kind == _REPEAT else (sent.parameters,)
+    for row in rows:
+        _check_parameters(row)
+    return StatementRequest(
+        sent.session_id,
+        sent.sequence,
+        sent.sql,
+        rows[0],
+        sent.timeout_ms,
+        sent.is_retry,
+        sent.floor,
+        sent.state,
+        sent.transaction,
+        rows[1:],
+    )
 
 
 def _rows(items: object) -> tuple[Row, ...]:
     """Check rows of parameters, of which there must be at least one."""
     if type(items) is not tuple or not items or not all(type(row) is tuple for row in items):
         raise ProtocolViolationError("a repeated statement has no rows of parameters")
-    for row in items:
-        _check_parameters(row)
     return items
-
-
-def _padded(item: tuple[object, ...]) -> tuple[object, ...]:
-    """Add the last two parts, which are left out if both are nil."""
-    return item if len(item) == _MOST_PARTS else (*item, None, None)
-
-
-def _is_count_or_none(value: object) -> TypeGuard[int | None]:
-    return value is None or (type(value) is int and 0 <= value <= MAX_NUMBER)
-
-
-def _is_state_or_none(value: object) -> TypeGuard[bytes | None]:
-    return value is None or (type(value) is bytes and len(value) <= MAX_SESSION_STATE_BYTES)
-
-
-def _is_session_id(value: object) -> TypeGuard[bytes]:
-    return type(value) is bytes and len(value) == SESSION_ID_BYTES
 
 
 def _check_parameters(parameters: tuple[object, ...]) -> None:
@@ -235,8 +243,7 @@ def encode_reply(reply: StatementReply) -> bytes:
     )
     if reply.state is not None or reply.timeout_ms is not None:
         parts += (reply.state, reply.timeout_ms)
-    encoded: bytes = msgpack.packb(parts, default=pack_value)
-    return encoded
+    return pack(parts)
 
 
 def _counts(completion: Completion) -> tuple[object, ...]:
@@ -253,104 +260,25 @@ def _error_parts(error: ErrorInfo) -> tuple[object, ...]:
 
 def decode_replies(batch: bytes) -> list[StatementReply]:
     """Decode the replies of one frame, in order; raises `ProtocolViolationError`."""
-    return [_reply(item) for item in _unpack_items(batch)]
+    return list(map(_reply, unpack_items(batch, unpack_value)))
 
 
-def _reply(item: tuple[object, ...]) -> StatementReply:
-    if len(item) in (_PARTS, _MOST_PARTS):
-        session_id, sequence, columns, rows, completion, error, version, status, state, timeout_ms = _padded(item)
-        if (
-            _is_session_id(session_id)
-            and type(sequence) is type(version) is int
-            and (rows is None or type(rows) is tuple)
-            and (status is None or (type(status) is int and status in _TRANSACTION_STATUS))
-            and _is_state_or_none(state)
-            and _is_count_or_none(timeout_ms)
-        ):
-            return StatementReply(
-                session_id,
-                sequence,
-                version,
-                columns=None if columns is None else _columns(columns),
-                rows=rows or (),
-                completion=None if completion is None else _completion(completion),
-                error=None if error is None else _error(error),
-                transaction=None if status is None else _TRANSACTION_STATUS[status],
-                state=state,
-                timeout_ms=timeout_ms,
-            )
-    raise ProtocolViolationError("a session frame contains an item that is not a reply")
-
-
-def _columns(items: object) -> tuple[ColumnInfo, ...]:
-    try:
-        return _cached_columns(items)
-    except TypeError as error:  # unhashable: a map
-        raise ProtocolViolationError("a reply's columns are not an array of pairs") from error
-
-
-@lru_cache(maxsize=PLAN_CACHE_ENTRIES)
-def _cached_columns(items: object) -> tuple[ColumnInfo, ...]:
-    """A client sends few different statements, so their columns are cached and shared."""
-    if type(items) is not tuple:
-        raise ProtocolViolationError("a reply's columns are not an array")
-    columns = []
-    for item in items:
-        match item:
-            case (str(name), str(type_name)):
-                columns.append(ColumnInfo(name, type_name))
-            case _:
-                raise ProtocolViolationError("a reply has an invalid column")
-    return tuple(columns)
-
-
-def _completion(item: object) -> Completion:
-    if type(item) is tuple and 2 <= len(item) <= 4:
-        tag, rows_affected = item[:2]
-        runs, notices = item[2] if len(item) > 2 else 1, item[3] if len(item) > 3 else ()
-        if type(tag) is str and type(rows_affected) is type(runs) is int and runs > 0 and type(notices) is tuple:
-            return Completion(tag, rows_affected, runs, tuple(map(_notice, notices)))
-    raise ProtocolViolationError("a reply has an invalid completion")
-
-
-def _notice(item: object) -> Notice:
-    match item:
-        case (str(message), str(sqlstate), str(severity), None | str() as detail):
-            return Notice(message, sqlstate, severity, detail)
-        case _:
-            raise ProtocolViolationError("a reply has an invalid notice")
-
-
-def _error(item: object) -> ErrorInfo:
-    match item:
-        case (
-            str(sqlstate),
-            str(message),
-            None | int() as position,
-            None | str() as hint,
-            None | str() as detail,
-            bool(retryable),
-            *subject,
-        ) if len(subject) <= 1:
-            return ErrorInfo(sqlstate, message, position, hint, detail, retryable, _subject(*subject))
-        case _:
-            raise ProtocolViolationError("a reply has an invalid error")
-
-
-def _subject(item: object = None) -> ErrorSubject | None:
-    match item:
-        case None:
-            return None
-        case (
-            None | str() as table,
-            None | str() as column,
-            None | str() as constraint,
-            None | str() as datatype,
-            None | str() as schema,
-        ):
-            return ErrorSubject(table, column, constraint, datatype, schema)
-        case _:
-            raise ProtocolViolationError("a reply's error has an invalid subject")
+def _reply(item: object) -> StatementReply:
+    sent = _checked(item, _Reply)
+    if sent.completion is not None and sent.completion.runs < 1:
+        raise ProtocolViolationError("a reply has an invalid completion")
+    return StatementReply(
+        sent.session_id,
+        sent.sequence,
+        sent.version,
+        columns=sent.columns,
+        rows=sent.rows or (),
+        completion=sent.completion,
+        error=sent.error,
+        transaction=sent.status,
+        state=sent.state,
+        timeout_ms=sent.timeout_ms,
+    )
 
 
 # --- batches ---------------------------------------------------------------------------------------------------------
@@ -361,22 +289,14 @@ def pack_batches(items: Sequence[bytes], most_bytes: int = MAX_REPLY_FRAME_BYTES
     start, size = 0, 0
     for end, item in enumerate(items):
         if size + len(item) > most_bytes and end > start:
-            yield _array_header(end - start) + b"".join(items[start:end])
+            yield pack_batch(items[start:end])
             start, size = end, 0
         size += len(item)
     if start < len(items):
-        yield _array_header(len(items) - start) + b"".join(items[start:])
+        yield pack_batch(items[start:])
 
 
-def _array_header(count: int) -> bytes:
-    if count < 16:
-        return bytes((0x90 | count,))
-    return b"\xdd" + count.to_bytes(4, "big")
-
-
-def _unpack_items(batch: bytes) -> tuple[tuple[object, ...], ...]:
-    items = unpack_items(batch, unpack_value)
-    arrays = tuple([item for item in items if type(item) is tuple])
-    if len(arrays) < len(items):
-        raise ProtocolViolationError("a session frame contains an item that is not an array")
-    return arrays
+def pack_batch(items: Sequence[bytes]) -> bytes:
+    """Combine encoded items into one batch."""
+    count = len(items)
+    return (b"%c" % (0x90 | count) if count < 16 else b"\xdd" + count.to_bytes(4, "big")) + b"".join(items)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
 import trio
@@ -17,6 +17,7 @@ from grpclib.server import Stream
 from mynode.actors.ports import ClusterPort, NodeStatus, SentMessages
 from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
+from mynode.base.frozen import Frozen
 from mynode.base.measures import Measures
 from mynode.raft.effects import Role
 from mynode.rpc.bridge import in_asyncio
@@ -29,8 +30,7 @@ from mynode.rpc.status import status_from_message, status_to_message
 REPORTS_A_SECOND: Final = 5
 
 
-@dataclass(frozen=True, slots=True)
-class NodeReport:
+class NodeReport(Frozen):
     """A node's status, and what it has sent to other nodes since its last report.
 
     The other attributes count since the node's start: statements and syncs of the log, and the seconds that they took.

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import KW_ONLY, dataclass
 from enum import IntEnum
 from typing import TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.remote_errors import error_from_wire
 from mynode.sql.plan.result import ColumnInfo as ColumnInfo
@@ -17,8 +17,7 @@ from mynode.values.types import Row as Row
 from mynode.values.types import Value as Value
 
 
-@dataclass(frozen=True, slots=True)
-class Portal:
+class Portal(Frozen):
     """Asks for the rows of a query in portions, one for each request. The command tag is PORTAL and the number of rows.
 
     Attributes:
@@ -35,8 +34,7 @@ class Portal:
 TypeNames: TypeAlias = tuple[str | None, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class StatementRequest:
+class StatementRequest(Frozen):
     """One statement of a session.
 
     Attributes:
@@ -77,16 +75,14 @@ class StatementRequest:
     runs_ahead: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class CancelRequest:
+class CancelRequest(Frozen):
     """Asks to cancel the statement with this number. The only reply is that statement's error or result."""
 
     session_id: SessionId
     sequence: int
 
 
-@dataclass(frozen=True, slots=True)
-class CloseRequest:
+class CloseRequest(Frozen):
     """Ends the session. There is no reply."""
 
     session_id: SessionId
@@ -95,8 +91,7 @@ class CloseRequest:
 SessionRequest: TypeAlias = StatementRequest | CancelRequest | CloseRequest
 
 
-@dataclass(frozen=True, slots=True)
-class ErrorInfo:
+class ErrorInfo(Frozen):
     """A `MyNodeError` for a client. If `retryable`, it is safe to send the statement again with the same sequence."""
 
     sqlstate: str
@@ -126,8 +121,7 @@ class ErrorInfo:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class KnownMembers:
+class KnownMembers(Frozen):
     """The addresses of the voters for clients, `host:port`, in the configuration at `index` of the raft log."""
 
     index: LogIndex
@@ -142,8 +136,7 @@ class TransactionStatus(IntEnum):
     FAILED = 2
 
 
-@dataclass(frozen=True, slots=True)
-class StatementReply:
+class StatementReply(Frozen):
     """A part of the reply to a statement. A small result needs only one part.
 
     Attributes:
@@ -162,7 +155,6 @@ class StatementReply:
     session_id: SessionId
     sequence: int
     version: Version
-    _: KW_ONLY
     columns: tuple[ColumnInfo, ...] | None = None
     rows: tuple[Row, ...] | list[Row] = ()
     completion: Completion | None = None

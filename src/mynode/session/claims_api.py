@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, ProposalId
 
 
@@ -29,8 +29,7 @@ class ClaimVerdict(IntEnum):
     UNKNOWN = 3
 
 
-@dataclass(frozen=True, slots=True)
-class ClaimRequest:
+class ClaimRequest(Frozen):
     """Claims rows for a transaction. Without keys, it returns all claimed rows, because the transaction has ended.
 
     Attributes:
@@ -45,8 +44,7 @@ class ClaimRequest:
     wait: ClaimWait = ClaimWait.WAIT
 
 
-@dataclass(frozen=True, slots=True)
-class ClaimResponse:
+class ClaimResponse(Frozen):
     """The answer to the newest request of a transaction.
 
     Attributes:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, ProposalId, Version
 from mynode.machine.commands import Command
 from mynode.machine.outcomes import Outcome
@@ -15,20 +15,17 @@ from mynode.session.claims_api import ClaimResponse, ClaimWait
 from mynode.session.lane_api import LaneAnswer
 
 
-@dataclass(frozen=True, slots=True)
-class OpenView:
+class OpenView(Frozen):
     """Asks for the newest view of this node, at least of version `at_least`. No round trip. Result: a `ReadView`."""
 
     at_least: Version
 
 
-@dataclass(frozen=True, slots=True)
-class OpenFreshView:
+class OpenFreshView(Frozen):
     """Asks for a view with every write that any node has acknowledged before (read index). Result: a `ReadView`."""
 
 
-@dataclass(frozen=True, slots=True)
-class GoFirst:
+class GoFirst(Frozen):
     """Asks for priority over all proposals that write into these areas. Result: a `HeadStart`.
 
     The priority lasts until the next proposal or the end of the steps, but only for a short time.
@@ -37,16 +34,14 @@ class GoFirst:
     areas: Areas
 
 
-@dataclass(frozen=True, slots=True)
-class HeadStart:
+class HeadStart(Frozen):
     """A view whose data in the areas normally does not change before `proposal`, which `Propose` then uses."""
 
     proposal: ProposalId
     view: ReadView
 
 
-@dataclass(frozen=True, slots=True)
-class Propose:
+class Propose(Frozen):
     """Puts a command into the raft log. Result: its `Outcome`, when it is applied on this node.
 
     `trace` is the proposal's id if it is traced; otherwise the node chooses one.
@@ -57,15 +52,13 @@ class Propose:
     trace: ProposalId | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class RunInLane:
+class RunInLane(Frozen):
     """Runs a statement in the hot lane on the leader's node. Result: a `LaneAnswer`, within a bounded time."""
 
     request: StatementRequest
 
 
-@dataclass(frozen=True, slots=True)
-class Claim:
+class Claim(Frozen):
     """Claim rows for the open transaction, which gives them back when it ends. Answer: a `ClaimResponse`.
 
     `patience_ms`: how long to wait for others, 0 without a limit; then `LockNotAvailableError` is thrown in.
@@ -77,29 +70,25 @@ class Claim:
     patience_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class Limit:
+class Limit(Frozen):
     """Limits the statement to `timeout_ms` from its arrival. The client can allow less. 0: no limit. Result: None."""
 
     timeout_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class Backoff:
+class Backoff(Frozen):
     """Waits for a short, random time before attempt number 2, 3, …; longer for later ones. Result: None."""
 
     attempt: int
 
 
-@dataclass(frozen=True, slots=True)
-class CollectMarks:
+class CollectMarks(Frozen):
     """Asks all nodes when these traced proposals passed them. Result: `CollectedMarks`, within a bounded time."""
 
     proposals: tuple[ProposalId, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CollectedMarks:
+class CollectedMarks(Frozen):
     """The answer to `CollectMarks`.
 
     Attributes:
@@ -111,8 +100,7 @@ class CollectedMarks:
     marks: tuple[tuple[int, NodeId, int], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Emit:
+class Emit(Frozen):
     """Sends a reply to the client, and waits while the client does not read. Result: None."""
 
     reply: StatementReply

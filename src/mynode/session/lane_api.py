@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.machine.outcomes import Committed, Refused
 from mynode.session.api import StatementRequest
 
 
-@dataclass(frozen=True, slots=True)
-class LaneSettled:
+class LaneSettled(Frozen):
     """The statement's outcome.
 
     Attributes:
@@ -35,8 +34,7 @@ class LaneRefusal(Enum):
 LaneAnswer: TypeAlias = LaneSettled | LaneRefusal
 
 
-@dataclass(frozen=True, slots=True)
-class LaneRequest:
+class LaneRequest(Frozen):
     """Asks the leader's node to run a statement in the lane.
 
     Attributes:
@@ -49,8 +47,7 @@ class LaneRequest:
     request: StatementRequest
 
 
-@dataclass(frozen=True, slots=True)
-class LaneResponse:
+class LaneResponse(Frozen):
     """The answer to the `LaneRequest` with this number. Requests and responses can be lost."""
 
     number: int

@@ -17,6 +17,7 @@ from difflib import get_close_matches
 from typing import Final
 from zoneinfo import ZoneInfo
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_SESSION_SETTINGS, MAX_SETTING_BYTES, RETENTION_ENTRIES
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
@@ -58,8 +59,7 @@ _HOURS: Final = re.compile(r"-?[0-9]{1,2}(?:\.[0-9]{1,4})?", re.ASCII)
 _DURATION: Final = re.compile(r"\s*([0-9]{1,12})\s*([a-z]*)\s*")
 
 
-@dataclass(frozen=True, slots=True)
-class Setting:
+class Setting(Frozen):
     """A setting that exists, and the values that it accepts.
 
     Attributes:

@@ -6,11 +6,12 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator, Sequence
 from dataclasses import astuple, dataclass
-from typing import Final, NamedTuple, TypeAlias, TypeVar, assert_never
+from typing import Final, TypeAlias, TypeVar, assert_never
 
 import msgpack
 
 from mynode.base.errors import ErrorSubject, MyNodeError, OutcomeUnknownError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.limits import (
     KIB,
@@ -42,6 +43,7 @@ from mynode.session.effects import (
 )
 from mynode.session.lane_api import LaneAnswer, LaneRefusal, LaneSettled
 from mynode.sql.engine import ParsedStatement
+from mynode.values.packing import pack
 
 T = TypeVar("T")
 Steps: TypeAlias = Generator[SessionEffect, Answer, T]
@@ -79,8 +81,7 @@ class Write:
     areas: Areas = frozenset()
 
 
-@dataclass(frozen=True, slots=True)
-class WriteResult:
+class WriteResult(Frozen):
     """The result of a statement that writes. `columns` and `rows` are those of RETURNING."""
 
     completion: Completion
@@ -96,7 +97,7 @@ class WriteResult:
             )
 
 
-class Done(NamedTuple):
+class Done(Frozen):
     """The result of a statement that this session has run and committed itself. So it need not be decoded.
 
     Attributes:
@@ -200,12 +201,12 @@ def encode_result(answer: WriteResult | SqlError) -> bytes:
         case WriteResult(Completion(tag, rows_affected, runs, notices), columns, rows):
             counts = rows_affected if runs == 1 and not notices else (rows_affected, runs, *_packable(notices))
             if not columns:
-                return _packed((tag, counts))
+                return pack((tag, counts))
             shape = [(column.name, column.type_name) for column in columns]
-            return _packed((tag, counts, shape, [encode_record(row) for row in rows]))
+            return pack((tag, counts, shape, [encode_record(row) for row in rows]))
         case SqlError():
             subject = () if answer.subject is None else (astuple(answer.subject),)
-            return _packed((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
+            return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
         case _:
             assert_never(answer)
 
@@ -237,11 +238,6 @@ def _completion(tag: str, counts: int | tuple[int, int] | tuple[int, int, list[l
             return Completion(tag, rows_affected, runs)
         case [rows_affected, runs, notices]:
             return Completion(tag, rows_affected, runs, tuple(Notice(*notice) for notice in notices))
-
-
-def _packed(fields: tuple[object, ...]) -> bytes:
-    packed: bytes = msgpack.packb(fields)
-    return packed
 
 
 def is_forgotten(outcome: Outcome) -> bool:

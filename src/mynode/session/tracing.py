@@ -29,6 +29,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import TRACED, NodeId, ProposalId
 from mynode.session.api import ColumnInfo, Row
 from mynode.session.effects import Answer, CollectedMarks, CollectMarks, Emit, OpenFreshView, OpenView, Propose
@@ -50,8 +51,7 @@ class Point(IntEnum):
     ANSWERED = 10
 
 
-@dataclass(frozen=True, slots=True)
-class Explanation:
+class Explanation(Frozen):
     """What a step means.
 
     Attributes:

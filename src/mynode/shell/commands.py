@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from mynode.base.errors import ConfigError
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.cluster.report import COLUMNS, status_rows
 from mynode.shell.catalog import describe_indexes, describe_rest, describe_table, list_tables
@@ -21,8 +21,7 @@ _NAME = r'(?:"(?:[^"]|"")+"|[^\s".;]+)'
 _TABLE = re.compile(rf"{_NAME}(?:\.{_NAME})?")
 
 
-@dataclass(frozen=True, slots=True)
-class Command:
+class Command(Frozen):
     """A backslash command: its usage, a short description for `\\?`, and its function."""
 
     usage: str

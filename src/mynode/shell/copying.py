@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator, Iterable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from mynode.base.errors import ConfigError, MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.client.plain_values import plain_value
 from mynode.client.repetition import Repetition
 from mynode.client.session import Session
@@ -29,8 +29,7 @@ _COMMAND: Final = re.compile(
 _CHUNK_BYTES: Final = 64 * 1024
 
 
-@dataclass(frozen=True, slots=True)
-class CopyData:
+class CopyData(Frozen):
     """A part of the lines that follow the COPY FROM `sql` in a script."""
 
     sql: str

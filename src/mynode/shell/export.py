@@ -12,7 +12,6 @@ import re
 import sys
 from collections.abc import AsyncIterator, Iterable
 from contextlib import ExitStack
-from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, Final, Literal
 
@@ -20,6 +19,7 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.base.exit_codes import EXIT_DONE
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import MIB
 from mynode.client.client import Client
@@ -50,8 +50,7 @@ _INDEXES: Final = """SELECT pg_get_indexdef(indexrelid) FROM pg_index
     ORDER BY indexrelid"""
 
 
-@dataclass(frozen=True, slots=True)
-class _Table:
+class _Table(Frozen):
     name: str
     """As SQL needs it."""
     file_name: str
@@ -62,8 +61,7 @@ class _Table:
     """Statements for the time when all tables have their rows."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Schema:
+class _Schema(Frozen):
     tables: list[_Table]
     indexes: list[str]
     views: list[str]

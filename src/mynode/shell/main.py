@@ -5,12 +5,12 @@ from __future__ import annotations
 import io
 import signal
 import sys
-from dataclasses import dataclass
 
 import trio
 
 from mynode.base.errors import ConfigError
 from mynode.base.exit_codes import EXIT_DONE, EXIT_INTERRUPTED, exit_code
+from mynode.base.frozen import Frozen
 from mynode.observability.logging import log_warnings_only
 from mynode.relation.catalog import FIRST_NAME
 from mynode.shell.formats import Format
@@ -21,8 +21,7 @@ from mynode.shell.text_reader import TextReader
 from mynode.trio import connect
 
 
-@dataclass(frozen=True, slots=True)
-class ShellOptions:
+class ShellOptions(Frozen):
     """The command line's options. `target` is as for `mynode.trio.connect`; `file` is `-` for standard input."""
 
     target: str

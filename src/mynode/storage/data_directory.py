@@ -20,7 +20,6 @@ from __future__ import annotations
 import fcntl
 import os
 import secrets
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -29,6 +28,7 @@ import google_crc32c
 from mynode.base.disk import Disk
 from mynode.base.disk_real import RealDisk, RealFile
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId
 from mynode.raft.effects import HardState
 from mynode.storage.pages.format import FILE_NAME as TREE_FILE
@@ -42,8 +42,7 @@ _NEW_IDENTITY_FILE: Final = "identity.new"
 _FIRST_LINE: Final = "MyNode data directory"
 
 
-@dataclass(frozen=True, slots=True)
-class Identity:
+class Identity(Frozen):
     """The node and the cluster that a directory belongs to, and the directory's incarnation."""
 
     node_id: NodeId

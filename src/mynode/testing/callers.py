@@ -22,6 +22,7 @@ from typing import Final
 import trio
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
+from mynode.base.frozen import Frozen
 from mynode.client.client import Client
 from mynode.client.session import Session
 from mynode.session.api import TransactionStatus
@@ -44,8 +45,7 @@ class Reported(Enum):
     UNKNOWN = "unknown"
 
 
-@dataclass(frozen=True, slots=True)
-class _Unit:
+class _Unit(Frozen):
     """Changes that are applied together or not at all, their reported outcome, and the program's last statements."""
 
     changes: tuple[int, ...]

@@ -30,6 +30,7 @@ from mynode.base.errors import (
     ProtocolViolationError,
     ShuttingDownError,
 )
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId
 from mynode.base.limits import CHECKPOINT_ENTRIES, MAX_CLOCK_DRIFT_PERCENT, SEGMENT_BYTES
 from mynode.base.process_memory import ProcessMemory
@@ -138,8 +139,7 @@ class NodeClock:
         return function()
 
 
-@dataclass(frozen=True, slots=True)
-class _MemoryStream:
+class _MemoryStream(Frozen):
     """A connection to a node, which breaks when that node ends, even if it is started again."""
 
     network: MemoryNetwork
@@ -147,6 +147,9 @@ class _MemoryStream:
     receiver: NodeId
     incarnation: Incarnation
     node: Node
+
+    def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
+        return False  # Messages take time.
 
     async def send(self, messages: Sequence[PeerMessage]) -> None:
         began = self.network.look(self.sender)
@@ -177,8 +180,7 @@ class _MemoryStream:
         raise AssertionError(f"node {self.receiver} refused a message of node {self.sender}: {reason}")
 
 
-@dataclass(frozen=True, slots=True)
-class _MemoryTransport:
+class _MemoryTransport(Frozen):
     network: MemoryNetwork
     sender: NodeId
     incarnation: Incarnation
@@ -198,8 +200,7 @@ class _MemoryTransport:
         yield _MemoryStream(self.network, self.sender, peer, self.incarnation, node)
 
 
-@dataclass(frozen=True, slots=True)
-class _ClientStream:
+class _ClientStream(Frozen):
     """A client's connection to a node; implements `mynode.client.transport.TransportStream`.
 
     Attributes:
@@ -243,8 +244,7 @@ class _ClientStream:
         self.connection.close()
 
 
-@dataclass(frozen=True, slots=True)
-class _ClientTransport:
+class _ClientTransport(Frozen):
     """How clients reach a node; implements `mynode.client.transport.Transport`."""
 
     cluster: InProcessCluster

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final, TypeAlias, Union
 
+from mynode.base.frozen import Frozen
 from mynode.testing.linearizable import NEVER
 
 Value: TypeAlias = Union[int, str, bool, "Sequence[Value]", None]
@@ -58,8 +59,7 @@ class Operation:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class Anomaly:
+class Anomaly(Frozen):
     """Something that must not happen.
 
     Attributes:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from html import escape
 from itertools import pairwise
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.torture.history import Anomaly, Operation, Outcome
 from mynode.torture.nemesis import ALL_KILLED, Disturbance
 
@@ -27,8 +27,7 @@ svg { width: 100%; height: auto }
 """
 
 
-@dataclass(frozen=True, slots=True)
-class Run:
+class Run(Frozen):
     """A finished run.
 
     Attributes:

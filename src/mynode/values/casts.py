@@ -33,13 +33,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from datetime import date, datetime
 from decimal import Decimal
 from enum import IntEnum
 from functools import lru_cache, partial
 from typing import Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError
 from mynode.values.arrays import change_elements
@@ -109,8 +109,7 @@ class CastLevel(IntEnum):
     EXPLICIT = 2
 
 
-@dataclass(frozen=True, slots=True)
-class Cast:
+class Cast(Frozen):
     """The conversion of values of one type to another.
 
     Attributes:

@@ -18,9 +18,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection
 from contextvars import ContextVar
-from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import IntervalFieldOverflowError, InvalidDatetimeError
 from mynode.values.intervals import (
     DAYS_PER_MONTH,
@@ -64,8 +64,7 @@ _FIELD: Final = re.compile(
 _ISO_NUMBER: Final = r"(-?(?:\d+(?:\.\d*)?|\.\d+)(?:[Ee][+-]?\d{1,3})?)"
 
 
-@dataclass(frozen=True, slots=True)
-class _IsoPart:
+class _IsoPart(Frozen):
     """One side of the `T` in an interval of ISO 8601.
 
     Attributes:

@@ -10,10 +10,11 @@ A JSONPATH value is a text in PostgreSQL's canonical form. `parsed` keeps the tr
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_NESTING
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
@@ -41,8 +42,7 @@ _POWER_OF_SIGNS: Final = 5
 _PREDICATES: Final = frozenset(("||", "&&", *COMPARISONS, "starts with", "like_regex", "!", "exists", "is unknown"))
 
 
-@dataclass(frozen=True, slots=True)
-class Node:
+class Node(Frozen):
     """A value, an operator, or a step.
 
     Attributes:

@@ -24,6 +24,7 @@ Decoding checks everything, and raises `ValueError` for other data.
 from __future__ import annotations
 
 import re
+import threading
 import uuid
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -32,6 +33,7 @@ from typing import Final
 
 import msgpack
 
+from mynode.base.limits import MIB
 from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.values.datetimes import (
     MICROSECOND,
@@ -112,6 +114,26 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         case Record():
             return format_text(value)
     raise TypeError(f"{type(value).__name__} is no SQL value")
+
+
+class _Packers(threading.local):
+    """An idle packer for each thread. Creating one takes longer than packing a row."""
+
+    idle: msgpack.Packer | None = None
+
+
+_packers: Final = _Packers()
+
+
+def pack(item: object) -> bytes:
+    """Encode SQL values, or arrays of them, as msgpack. Raises `TypeError`, `ValueError` or `OverflowError`."""
+    packer, _packers.idle = _packers.idle, None
+    if packer is None:
+        packer = msgpack.Packer(default=pack_value)
+    packed: bytes = packer.pack(item)
+    if len(packed) < MIB:  # Its buffer never shrinks.
+        _packers.idle = packer
+    return packed
 
 
 def unpack_value(code: int, data: bytes) -> Value:

@@ -44,7 +44,7 @@ def entry(index: int, term: int) -> Entry:
 def follower() -> RaftCore:
     """Node 1 in term 5, which node 2 leads; it has three entries, two of them committed."""
     node = RaftCore(RaftConfig(1, (1, 2, 3)), Restored(), Random(1))
-    effects = node.step([Receive(2, AppendRequest(5, 0, 0, (CONFIG, entry(2, 5), entry(3, 5)), 2))])
+    effects = node.step([Receive(2, AppendRequest(5, 0, 0, 2, (CONFIG, entry(2, 5), entry(3, 5))))])
     assert effects.objections == []
     return node
 
@@ -82,7 +82,7 @@ CHUNK = SnapshotChunk(FAR, 9, 5, MEMBERS, 0, b"", 0, is_last=False)
         VoteRequest(FAR, 1, 1, pre_vote=False, transfer=True),
         VoteRequest(2**63 - 1, 1, 1, pre_vote=True, transfer=False),
         VoteResponse(FAR, pre_vote=False, granted=False),
-        AppendRequest(FAR, 3, 5, (), 0),
+        AppendRequest(FAR, 3, 5, 0, ()),
         AppendResponse(FAR, False, 0, 0, 0, 0),
         Heartbeat(FAR, 0, 1),
         HeartbeatResponse(FAR, 1, 0, 0),
@@ -112,7 +112,7 @@ def test_many_messages_that_come_together_raise_the_term_no_further_than_one() -
     "message",
     [
         Heartbeat(5, 0, 1),
-        AppendRequest(5, 3, 5, (), 0),
+        AppendRequest(5, 3, 5, 0, ()),
         SnapshotChunk(5, 9, 5, MEMBERS, 0, b"", 0, is_last=False),
         TimeoutNow(5),
         Removed(5, 9),
@@ -134,13 +134,13 @@ def test_nobody_tells_a_leader_that_another_one_leads() -> None:
         (VoteRequest(6, 9, 6, pre_vote=False, transfer=False), "its log ends with entry 9 of term 6"),
         (VoteRequest(6, 9, 0, pre_vote=False, transfer=False), "its log ends with entry 9 of term 0"),
         (VoteRequest(6, 0, 5, pre_vote=True, transfer=False), "its log ends with entry 0 of term 5"),
-        (AppendRequest(6, 0, 0, (entry(1, 6),), 0), "does not begin with a configuration"),
-        (AppendRequest(6, 3, 7, (), 0), "an entry of term 7 is in the log of term 6"),
-        (AppendRequest(6, 3, 5, (entry(4, 7),), 0), "entry 4 is of term 7, after one of 5, in term 6"),
-        (AppendRequest(6, 3, 5, (entry(4, 6), entry(5, 5)), 0), "entry 5 is of term 5, after one of 6"),
-        (AppendRequest(6, 2, 4, (), 0), "entry 2 differs from the committed one"),
-        (AppendRequest(6, 0, 3, (), 0), "entry 0 differs from the committed one"),
-        (AppendRequest(6, 1, 5, (entry(2, 6),), 0), "entry 2 differs from the committed one"),
+        (AppendRequest(6, 0, 0, 0, (entry(1, 6),)), "does not begin with a configuration"),
+        (AppendRequest(6, 3, 7, 0, ()), "an entry of term 7 is in the log of term 6"),
+        (AppendRequest(6, 3, 5, 0, (entry(4, 7),)), "entry 4 is of term 7, after one of 5, in term 6"),
+        (AppendRequest(6, 3, 5, 0, (entry(4, 6), entry(5, 5))), "entry 5 is of term 5, after one of 6"),
+        (AppendRequest(6, 2, 4, 0, ()), "entry 2 differs from the committed one"),
+        (AppendRequest(6, 0, 3, 0, ()), "entry 0 differs from the committed one"),
+        (AppendRequest(6, 1, 5, 0, (entry(2, 6),)), "entry 2 differs from the committed one"),
         (Heartbeat(6, 4, 1), "it commits entry 4 of a log that ends at 3"),
         (SnapshotChunk(6, 9, 7, MEMBERS, 0, b"", 0, is_last=False), "a snapshot up to entry 9 of term 7"),
         (SnapshotChunk(6, 0, 5, MEMBERS, 0, b"", 0, is_last=False), "a snapshot up to entry 0 of term 5"),
@@ -154,7 +154,7 @@ def test_a_log_that_cannot_be_is_refused(message: Message, reason: str) -> None:
 def test_what_is_late_is_no_lie() -> None:
     """Entries of an earlier leader that were replaced since, and what it had committed."""
     node = follower()
-    assert node.step([Receive(3, AppendRequest(4, 1, 4, (entry(2, 4),), 2))]).objections == []
+    assert node.step([Receive(3, AppendRequest(4, 1, 4, 2, (entry(2, 4),)))]).objections == []
     assert node.step([Receive(3, Heartbeat(4, 9, 1))]).objections == []
 
 

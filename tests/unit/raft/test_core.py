@@ -131,7 +131,7 @@ def test_the_status_of_a_restarted_node() -> None:
 
 
 def test_followers_at_the_same_place_get_the_same_message_object() -> None:
-    effects = elected(5).step(1, Propose((proposal(b"a"),)), Propose((proposal(b"b"),)))
+    effects = elected(5).step(1, Tick(), Propose((proposal(b"a"),)), Propose((proposal(b"b"),)))
     appends = [send.message for send in effects.send if isinstance(send.message, AppendRequest)]
     assert len(appends) == 4
     assert all(append is appends[0] for append in appends)
@@ -140,7 +140,7 @@ def test_followers_at_the_same_place_get_the_same_message_object() -> None:
 
 
 def test_one_persist_and_one_acknowledgement_for_a_batch_of_appends() -> None:
-    appends = [AppendRequest(5, index - 1, 0 if index == 1 else 5, (command(index, 5),), 0) for index in (1, 2, 3)]
+    appends = [AppendRequest(5, index - 1, 0 if index == 1 else 5, 0, (command(index, 5),)) for index in (1, 2, 3)]
     effects = core().step([Receive(2, append) for append in appends])
     assert effects.persist is not None
     assert effects.persist.hard_state == HardState(5, None)
@@ -149,8 +149,8 @@ def test_one_persist_and_one_acknowledgement_for_a_batch_of_appends() -> None:
 
 
 def test_a_batch_in_which_a_newer_leader_replaces_entries_persists_the_newer_ones() -> None:
-    old = AppendRequest(5, 0, 0, (command(1, 5), command(2, 5)), 0)
-    new = AppendRequest(6, 1, 5, (command(2, 6),), 0)
+    old = AppendRequest(5, 0, 0, 0, (command(1, 5), command(2, 5)))
+    new = AppendRequest(6, 1, 5, 0, (command(2, 6),))
     effects = core().step([Receive(2, old), Receive(3, new)])
     assert effects.persist is not None
     assert [(entry.index, entry.term) for entry in effects.persist.entries] == [(1, 5), (2, 6)]
@@ -273,7 +273,7 @@ def test_a_cut_below_the_tail_in_memory_leaks_no_bytes() -> None:
     restored = restored_from(HardState(2, None), [command(index, 1) for index in (1, 2, 3)], tail_entries=1)
     follower = core(1, restored)
     new = tuple(command(index, 3, size=400) for index in (2, 3, 4))
-    follower.step([Receive(2, AppendRequest(3, 1, 1, new, 0))])
+    follower.step([Receive(2, AppendRequest(3, 1, 1, 0, new))])
     follower.check_invariants()
     effects = follower.step([Persisted(1), Receive(2, Heartbeat(term=3, commit=4, round=1))])
     follower.check_invariants()
@@ -375,7 +375,7 @@ def test_a_part_that_was_stored_for_an_earlier_leader_is_not_answered() -> None:
 def test_a_snapshot_replaces_log_state_and_members() -> None:
     follower = follower_of_2(restored_from(HardState(3, None), [command(1, 1), command(2, 3)]))
     follower.step([Receive(2, chunk(9, b"abc", is_last=True))])
-    effects = follower.step([SnapshotStored(9, 4, 3), Receive(2, AppendRequest(5, 2, 3, (command(3, 5),), 2))])
+    effects = follower.step([SnapshotStored(9, 4, 3), Receive(2, AppendRequest(5, 2, 3, 2, (command(3, 5),)))])
     assert effects.install == InstallSnapshot(2, Snapshot(9, 4, MEMBERS))
     assert effects.persist is None
     assert effects.committed == []
@@ -383,7 +383,7 @@ def test_a_snapshot_replaces_log_state_and_members() -> None:
     assert [send.message for send in effects.send_after_persist] == [AppendResponse(5, True, 9, 0, 0, 0)]
     status = follower.status()
     assert (status.commit, status.first_index, status.last_index, status.snapshot_index) == (9, 10, 9, 9)
-    effects = follower.step([Receive(2, AppendRequest(5, 9, 4, (command(10, 5),), 10)), Persisted(2)])
+    effects = follower.step([Receive(2, AppendRequest(5, 9, 4, 10, (command(10, 5),))), Persisted(2)])
     follower.step([Persisted(effects.persist.number if effects.persist else 0)])
     follower.check_invariants()
 

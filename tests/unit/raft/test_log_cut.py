@@ -15,7 +15,7 @@ PATIENCE = 50
 
 def elected() -> RaftCluster:
     """Three nodes; node 1 leads."""
-    config = replace(RaftConfig(1, (1,)), election_ticks=TICKS, follower_patience_ticks=PATIENCE)
+    config = replace(RaftConfig(1, (1,)), election_ticks=TICKS, follower_patience_ticks=PATIENCE, unhurried_sends=99)
     cluster = RaftCluster(3, config=config)
     while cluster.leader() is None:
         cluster.step(1, Tick())

@@ -24,7 +24,7 @@ from mynode.raft.messages import (
     SnapshotChunk,
 )
 from mynode.rpc.peer_codec import decode_peer_messages as decode_messages
-from mynode.rpc.raft_codec import encode_messages
+from mynode.rpc.peer_codec import encode_peer_messages as encode_messages
 from mynode.rpc.session_codec import pack_batches
 
 numbers = st.integers(0, 2**63 - 1)
@@ -55,7 +55,7 @@ def append_requests(draw: st.DrawFn) -> AppendRequest:
         kind = draw(kinds)
         payload = draw(memberships if kind is EntryKind.CONFIG else st.binary(max_size=30))
         entries.append(Entry(draw(numbers), prev_index + 1 + place, kind, draw(ids), payload, draw(times)))
-    return AppendRequest(draw(numbers), prev_index, draw(numbers), tuple(entries), draw(numbers))
+    return AppendRequest(draw(numbers), prev_index, draw(numbers), draw(numbers), tuple(entries))
 
 
 def _flat(message_type: type[Message]) -> st.SearchStrategy[Message]:
@@ -123,7 +123,8 @@ def test_a_damaged_frame_is_decoded_or_refused(sent: list[Message], data: st.Dat
         [3, 1, 0, 0, 0, [[1, 1, 1, b"13 bytes long", b"", 0]]],
         [3, 1, 0, 0, 0, [[1, 1, 1, b"", b"", MAX_TIME_MS + 1]]],
         [3, 1, 0, 0, 0, [[1, 1, 2, b"", b"no members", 0]]],
-        [3, 1, 0, 0, 0, [[1, 1, 1, b"", b""]]],
+        [3, 1, 0, 0, 0, [[1, 1, 1, b""]]],
+        [3, 1, 0, 0, 0, [[1, 1, 1, b"", b"", 0, 0]]],
         [3, 1, 2**63 - 1, 1, 0, [[1, 2**63, 1, b"", b"", 0]]],
         [3, 1, 0, 0, 0, [7]],
         [9, 1, [[b"", -1, b""]]],
@@ -142,10 +143,20 @@ def test_a_malformed_message_is_refused(item: object) -> None:
 def test_a_valid_entry_is_taken() -> None:
     """What the malformed ones above differ from."""
     [append] = decode_messages(msgpack.packb([[3, 1, 0, 0, 0, [[1, 1, 1, b"", b"", 0]]]]))
-    assert append == AppendRequest(1, 0, 0, (Entry(1, 1, EntryKind.COMMAND, b"", b""),), 0)
+    assert append == AppendRequest(1, 0, 0, 0, (Entry(1, 1, EntryKind.COMMAND, b"", b""),))
 
 
-@pytest.mark.parametrize("bomb", [b"\x80", b"\x81\x01\x02", b"\xdf\xff\xff\xff\xff", b"\xdd\xff\xff\xff\xff", b"\x91"])
+@pytest.mark.parametrize(
+    "bomb",
+    [
+        b"\x80",
+        b"\x81\x01\x02",
+        b"\xdf\xff\xff\xff\xff",
+        b"\xdd\xff\xff\xff\xff",
+        b"\x91",
+        b"\x93\x09\x01\xdd\x0f\xff\xff\xff",
+    ],
+)
 def test_a_frame_takes_no_more_memory_than_it_brings(bomb: bytes) -> None:
     """Maps, and arrays that claim to have billions of items."""
     frame = b"\xdd" + (500_000).to_bytes(4, "big") + bomb * 500_000

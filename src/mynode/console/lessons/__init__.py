@@ -9,15 +9,14 @@ hand, and each lesson checks what it claims.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.console.lessons import by_hand, consensus, transactions
 from mynode.console.lessons.stage import played
 
 
-@dataclass(frozen=True, slots=True)
-class Lesson:
+class Lesson(Frozen):
     """A title, what it is about in a sentence, and the function that returns its recording."""
 
     title: str

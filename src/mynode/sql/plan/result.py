@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.frozen import Frozen
 
-@dataclass(frozen=True, slots=True)
-class ColumnInfo:
+
+class ColumnInfo(Frozen):
     """A column of a result: its name, and the name of its SQL type, such as `INTEGER`."""
 
     name: str
@@ -18,8 +18,7 @@ ROW_KEY: Final = "\0key"
 """The name of columns with the keys of rows, which no SQL can write."""
 
 
-@dataclass(frozen=True, slots=True)
-class Notice:
+class Notice(Frozen):
     """A message for the user about a statement that succeeded.
 
     Attributes:
@@ -32,8 +31,7 @@ class Notice:
     detail: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Completion:
+class Completion(Frozen):
     """A statement has finished.
 
     Attributes:

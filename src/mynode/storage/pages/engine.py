@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import dataclass
 from weakref import ReferenceType, ref
 
 from mynode.base import limits
 from mynode.base.disk import Disk
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Term
 from mynode.base.invariant import invariant
 from mynode.storage.nodes import Epoch, Leaf, Replaced, next_edit_number
@@ -20,8 +20,7 @@ from mynode.storage.pages.page_file import PageFile
 from mynode.storage.tree import Tree
 
 
-@dataclass(frozen=True, slots=True)
-class PageStatus:
+class PageStatus(Frozen):
     """Sizes for operators: the pages of the file, how many of them are free or soon will be, and the cache."""
 
     checkpoint: int

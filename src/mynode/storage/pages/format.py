@@ -57,7 +57,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterable
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import Any, Final
 
@@ -65,6 +64,7 @@ import google_crc32c
 import msgpack
 
 from mynode.base.errors import CorruptionError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Term
 from mynode.base.invariant import invariant
 from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, LongValue, Node, Place, Ref, ValueSource
@@ -96,8 +96,7 @@ class Kind(IntEnum):
     FREE_LIST = 5
 
 
-@dataclass(frozen=True, slots=True)
-class LogPoint:
+class LogPoint(Frozen):
     """How far a tree has followed the log: it holds the effects of all entries up to `index`, which is of `term`.
 
     `membership` is the encoded configuration as of `index`. A raft log begins with a configuration, so `membership` is
@@ -114,8 +113,7 @@ class LogPoint:
         return LogPoint(index, term, self.membership if membership is None else membership)
 
 
-@dataclass(frozen=True, slots=True)
-class Meta:
+class Meta(Frozen):
     """One checkpoint. `page_count` is the number of all pages, free ones and metas included; 0 means "no ref"."""
 
     checkpoint: int

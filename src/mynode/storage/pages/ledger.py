@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 from mynode.storage.nodes import Place
 from mynode.storage.pages.cache import NodeCache
@@ -22,8 +22,7 @@ from mynode.storage.pages.free_space import FreeSpace
 _PLACES_PER_STEP = 256
 
 
-@dataclass(frozen=True, slots=True)
-class GivenUp:
+class GivenUp(Frozen):
     """The places that `checkpoint` no longer reaches. Living trees of epochs up to `epoch` may still reach them."""
 
     checkpoint: int

@@ -83,6 +83,7 @@ from typing import Final, TypeAlias
 import google_crc32c
 
 from mynode.base.errors import CorruptionError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Term
 from mynode.base.invariant import invariant
 from mynode.raft.effects import HardState
@@ -121,8 +122,7 @@ _MASK: Final = 0xFFFF_FFFF
 _KINDS: Final = {int(kind): kind for kind in EntryKind}
 
 
-@dataclass(frozen=True, slots=True)
-class SegmentHeader:
+class SegmentHeader(Frozen):
     """The header of a segment; see the table above. `salt` is its checksum."""
 
     sequence: int
@@ -133,8 +133,7 @@ class SegmentHeader:
     salt: int
 
 
-@dataclass(frozen=True, slots=True)
-class Cut:
+class Cut(Frozen):
     """The entries from `first_removed` on are no longer part of the log; the entry before them is of `term_before`."""
 
     first_removed: LogIndex

@@ -1,0 +1,31 @@
+"""`Frozen`: the base class of messages, effects and other immutable records."""
+
+from __future__ import annotations
+
+from dataclasses import Field, fields, make_dataclass
+from functools import cache
+from typing import dataclass_transform
+
+import msgspec
+
+
+@cache
+def _fields_of(cls: type[Frozen]) -> dict[str, Field[object]]:
+    twin = make_dataclass(cls.__name__, [(name, cls.__annotations__[name]) for name in cls.__struct_fields__])
+    return {field.name: field for field in fields(twin)}
+
+
+class _Fields:
+    def __get__(self, _instance: object, cls: type[Frozen]) -> dict[str, Field[object]]:
+        return _fields_of(cls)
+
+
+@dataclass_transform(frozen_default=True)
+class Frozen(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
+    """Like a frozen dataclass with slots, but several times as quick to define and to instantiate.
+
+    `replace`, `fields` and the other functions of `dataclasses` work on it. msgspec encodes it as an array of its
+    fields, after its `tag` if it has one, and checks their types when it decodes it.
+    """
+
+    __dataclass_fields__ = _Fields()

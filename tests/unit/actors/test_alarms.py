@@ -1,0 +1,41 @@
+"""Alarms ring once, at their deadlines; the raft log's thread returns results and errors."""
+
+from __future__ import annotations
+
+import threading
+from functools import partial
+
+import pytest
+import trio
+from trio.testing import MockClock
+
+from mynode.actors.alarms import Alarms
+from mynode.actors.disk_thread import disk_thread
+
+
+async def test_the_last_deadline_that_was_set_counts(autojump_clock: MockClock, nursery: trio.Nursery) -> None:
+    rung: list[tuple[str, float]] = []
+    a, b, c, d = (partial(lambda name: rung.append((name, trio.current_time())), name) for name in "abcd")
+    alarms = Alarms()
+    nursery.start_soon(alarms.run)
+    for ring, deadline in ((a, 2), (b, 9), (c, 4), (a, 6)):
+        alarms.set(ring, deadline)
+    await trio.sleep(3)
+    alarms.set(b, 3.5)
+    alarms.clear(c)
+    await trio.sleep(17)
+    alarms.set(d, 1)
+    await trio.sleep(1)
+    assert rung == [("b", 3.5), ("a", 6), ("d", 20)]
+
+
+async def test_the_disk_thread_finishes_a_job_whose_task_was_cancelled() -> None:
+    may_finish, finished = threading.Event(), []
+    with disk_thread() as run:
+        with pytest.raises(ZeroDivisionError):
+            await run(lambda: 1 / 0)
+        assert await run(threading.get_ident) != threading.get_ident()
+        with trio.move_on_after(0):
+            await run(lambda: finished.append(may_finish.wait()))
+        may_finish.set()
+    assert finished == [True]

@@ -1,0 +1,66 @@
+"""Frames that go past h2 have the same effect as those that go through it."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from types import SimpleNamespace
+
+import pytest
+from h2.config import H2Configuration
+from h2.connection import H2Connection
+from h2.events import DataReceived
+from h2.exceptions import FlowControlError
+from hypothesis import given
+from hypothesis import strategies as st
+
+from mynode.rpc.direct import receive_plain_frames
+from mynode.rpc.internals import count_received, count_sent
+
+FRAME = b"\0\0\1\0\0\0\0\0\1x"
+"""As data, it must not be taken for a frame."""
+
+
+def connected() -> tuple[H2Connection, H2Connection]:
+    client, server = H2Connection(), H2Connection(H2Configuration(client_side=False))
+    client.initiate_connection()
+    client.send_headers(1, [(":method", "POST"), (":path", "/"), (":scheme", "http"), (":authority", "a")])
+    server.receive_data(client.data_to_send())
+    return client, server
+
+
+@given(
+    st.lists(st.tuples(st.sampled_from([b"", b"a", FRAME]), st.sampled_from([None, None, 3]), st.booleans())),
+    st.sets(st.sampled_from([9, 10, 19, 28]) | st.integers(0, 100)),
+)
+def test_the_same_bytes_arrive_wherever_reads_end(sent: list[tuple[bytes, int | None, bool]], cuts: set[int]) -> None:
+    client, server = connected()
+    for data, padding, pings in sent:
+        client.send_data(1, data, pad_length=padding)
+        if pings:
+            client.ping(bytes(8))
+    wire, arrived = client.data_to_send(), []
+    stream = SimpleNamespace(buffer=SimpleNamespace(add=lambda data, _: arrived.append(data)))
+    processor = SimpleNamespace(connection=SimpleNamespace(_connection=server), streams={1: stream})
+    for start, end in pairwise([0, *sorted(cuts), None]):
+        events = server.receive_data(receive_plain_frames(processor, wire[start:end]))
+        arrived += [event.data for event in events if isinstance(event, DataReceived)]
+    assert arrived == [data for data, _, _ in sent]
+    assert server.inbound_flow_control_window == client.outbound_flow_control_window
+    assert server.streams[1].inbound_flow_control_window == client.local_flow_control_window(1)
+
+
+def test_flow_control_holds_on_both_sides() -> None:
+    client, server = connected()
+    assert not count_sent(client, 1, 20_000), "longer than a frame"
+    assert [count_sent(client, 1, 16_000) for _ in range(5)] == [True, True, True, True, False]
+    assert all(count_received(server, 1, 16_000) for _ in range(4))
+    with pytest.raises(FlowControlError):
+        count_received(server, 1, 16_000)
+
+
+def test_a_stream_that_has_ended_is_left_to_h2() -> None:
+    client, server = connected()
+    client.end_stream(1)
+    server.receive_data(client.data_to_send())
+    assert not count_sent(client, 1, 1)
+    assert not count_received(server, 1, 1)
