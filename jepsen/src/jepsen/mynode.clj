@@ -5,25 +5,25 @@
                     [cli :as cli]
                     [generator :as gen]
                     [tests :as tests]]
-            [jepsen.checker.timeline :as timeline]
             [jepsen.mynode.db :as db]
             [jepsen.mynode.namespaces :as namespaces]
             [jepsen.mynode.nemesis :as nemesis]
             [jepsen.mynode.workload :refer [workloads]]))
 
-(def faults [:kill :pause :partition :packet :clock :disk :schema :membership])
+(def faults (keys nemesis/faults))
 
 (defn mynode-test
   "The test that these options describe."
   [{:keys [workload rate time-limit nodes local] :as opts}]
   (let [db (db/db nodes)
         {:keys [generator final-generator checker client] :as work} ((workloads workload) opts)
-        nemesis (nemesis/package {:db db :faults (:faults opts) :interval (:nemesis-interval opts)})]
+        nemesis (nemesis/package db opts)]
     (merge tests/noop-test
            (dissoc work :generator :final-generator :checker :client :wrap-generator)
            opts
            (when local {:remote namespaces/remote})
            {:name (str "mynode " (name workload) " " (str/join "," (map name (:faults opts))))
+            :concurrency (max (:concurrency opts) (* 2 (count nodes))) ; the register workload needs two on each node
             :db db
             :client client
             :nemesis (:nemesis nemesis)
@@ -31,6 +31,7 @@
             :checker (checker/compose {:workload checker
                                        :stats (checker/stats)
                                        :errors (checker/unhandled-exceptions)
+                                       :nemesis nemesis/checker
                                        :perf (checker/perf)
                                        :internal-errors (checker/log-file-pattern #"internal error|Traceback" "node.log")})
             :generator (gen/phases
@@ -40,7 +41,6 @@
                               (gen/time-limit time-limit))
                          (gen/log "Repairing all faults")
                          (gen/nemesis (:final-generator nemesis))
-                         (gen/sleep 10)
                          (gen/clients final-generator))})))
 
 (defn- keywords [text] (mapv keyword (remove str/blank? (str/split text #","))))
@@ -51,7 +51,7 @@
     :parse-fn #(case % "none" [] "all" faults (keywords %))
     :validate [(partial every? (set faults)) (str "must be of " (str/join "," (map name faults)))]]
    [nil "--local" "The nodes are network namespaces of this machine; see bin/local."]
-   [nil "--nemesis-interval SECONDS" "Time between two faults." :default 8 :parse-fn parse-long]
+   [nil "--nemesis-interval SECONDS" "Time between two faults." :default 5 :parse-fn parse-long]
    [nil "--rate HZ" "Operations a second." :default 100 :parse-fn parse-long]
    [nil "--wheel FILE" "The wheel of MyNode to install, without --local; `pip wheel --no-deps .` builds it."]])
 

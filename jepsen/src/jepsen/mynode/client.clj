@@ -1,6 +1,7 @@
 (ns jepsen.mynode.client
   "A client that talks to one node by PostgreSQL's JDBC driver."
-  (:require [jepsen.client :as client]
+  (:require [jepsen [client :as client]
+                    [util :as util]]
             [next.jdbc :as jdbc]
             [next.jdbc.result-set :as rs])
   (:import (java.sql Connection SQLException)))
@@ -30,15 +31,14 @@
   effect, which does not matter for reads. After all other errors it certainly did not, and never will."
   [op ^SQLException e]
   (let [state (or (.getSQLState e) "")
-        open? (and (not= :read (:f op)) (re-find #"^(40003|08|XX|$)" state) (not= "08001" state))]
+        open? (and (not= :read (:f op)) (re-find #"^(40003|08|57P01|XX|$)" state) (not= "08001" state))]
     (assoc op :type (if open? :info :fail) :error [state (.getMessage e)])))
 
 (defrecord SqlClient [node conn tables run]
   client/Client
   (open! [this _test node] (assoc this :node node :conn (atom nil)))
   (setup! [_ _test]
-    (with-open [conn (connect node)]
-      (run! (partial rows conn) tables)))
+    (util/await-fn #(with-open [conn (connect node)] (run! (partial rows conn) tables))))
   (invoke! [_ test op]
     (try
       (when (or (nil? @conn) (.isClosed ^Connection @conn))
@@ -48,6 +48,7 @@
            (catch clojure.lang.ExceptionInfo e ; next.jdbc could not roll back either
              (outcome op (or (:handling (ex-data e)) (throw e)))))
       (catch SQLException e ; from `connect`: nothing was sent
+        (Thread/sleep 1000) ; or the clients of dead nodes would use up most operations
         (assoc op :type :fail :error [:connect (.getMessage e)]))))
   (teardown! [_ _test])
   (close! [_ _test] (some-> ^Connection @conn .close)))

@@ -1,6 +1,7 @@
 (ns jepsen.mynode.db
   "Installs a wheel of MyNode on each node, and starts, pauses and kills its process."
-  (:require [clojure.string :as str]
+  (:require [clojure.java.io :as io]
+            [clojure.string :as str]
             [jepsen [control :as c]
                     [db :as db]
                     [util :as util]]
@@ -42,16 +43,34 @@
                     "insecure = true"
                     (str "data_dir = \"" (file node "data/node") "\"")
                     (str "cluster_token_file = \"" (file node "token") "\"")
-                    "checkpoint_entries = 2000"
-                    "log_segment_bytes = 1048576"
+                    "checkpoint_entries = 200"
+                    "log_segment_bytes = 65536"
                     (if members
                       (str "members = {" (str/join ", " (for [[id node] members] (str id " = \"" (address node) "\""))) "}")
                       (str "join = [" (str/join ", " (for [n (:nodes test) :when (not= n node)] (pr-str (address n)))) "]"))])
     (file node "node.toml")))
 
-(defn pid [node] (str "$(cat " (file node "pid") ")"))
+(defn signal!
+  "Sends a signal to the node's process, if it runs."
+  [node signal & options]
+  (c/exec :start-stop-daemon :--stop :--oknodo :--name :mynode :--pidfile (file node "pid") :--signal signal options))
 
-(defn signal! [node signal] (util/meh (c/exec :sh :-c (str "kill -" signal " " (pid node)))))
+(defn persist
+  "Calls `f` until it does not throw, for up to three minutes."
+  [f]
+  (util/await-fn f {:timeout 180000 :log-interval 20000}))
+
+(defn await-node
+  "Waits until the node answers a query that needs a quorum."
+  [node]
+  (persist #(with-open [conn (connect node)] (rows conn "SELECT count(*) FROM pg_namespace"))))
+
+(defn leader? [node]
+  (try (let [request (doto (.openConnection (io/as-url (str "http://" (address node) "/metrics")))
+                       (.setConnectTimeout 2000)
+                       (.setReadTimeout 2000))]
+         (re-find #"(?m)^mynode_raft_is_leader\S* 1" (slurp (.getInputStream request))))
+       (catch java.io.IOException _ false)))
 
 (defrecord MyNode [ids]
   ; `ids` is an atom with the id of each node: a node that was replaced gets another one.
@@ -60,13 +79,13 @@
     (install! (:wheel test))
     (c/exec :mkdir :-p (file node "data"))
     ; A file system of its own, so that the nemesis can fill it.
-    (c/exec :mount :-t :tmpfs :-o "size=512m" :tmpfs (file node "data"))
+    (c/exec :mount :-t :tmpfs :-o "size=256m" :tmpfs (file node "data"))
     (cu/write-file! "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08" (file node "token"))
     (c/exec :chmod "600" (file node "token"))
     (cu/write-file! "+0" (file node "clock"))
     (configure! test node (@ids node) (into (sorted-map) (map (juxt val key)) @ids))
     (db/start! this test node)
-    (util/await-fn #(with-open [conn (connect node)] (rows conn "SELECT 1")) {:timeout 60000 :log-interval 10000}))
+    (await-node node))
   (teardown! [this test node]
     (db/kill! this test node)
     (util/meh (c/exec :umount (file node "data")))
@@ -79,16 +98,20 @@
                        :pidfile (file node "pid")
                        :match-executable? false
                        ; Only this process sees the wrong time; its monotonic clock is right.
-                       :env {:LD_PRELOAD "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
+                       :env {:LD_PRELOAD (c/exec :ls (c/lit "/usr/lib/*/faketime/libfaketimeMT.so.1"))
                              :FAKETIME_TIMESTAMP_FILE (file node "clock")
-                             :FAKETIME_NO_CACHE "1"
+                             :FAKETIME_CACHE_DURATION "1"
                              :FAKETIME_DONT_FAKE_MONOTONIC "1"}}
                       mynode :node :--config (file node "node.toml")))
-  (kill! [_ _test node] (signal! node "KILL"))
+  (kill! [_ _test node] (signal! node "KILL" :--retry 30))
 
   db/Pause
   (pause! [_ _test node] (signal! node "STOP"))
   (resume! [_ _test node] (signal! node "CONT"))
+
+  db/Primary
+  (setup-primary! [_ _test _node])
+  (primaries [_ {:keys [nodes]}] (or (seq (filter leader? nodes)) (take 1 nodes)))
 
   db/LogFiles
   (log-files [_ _test node] {(file node "log") "node.log"}))

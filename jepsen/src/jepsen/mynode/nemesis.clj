@@ -1,96 +1,125 @@
 (ns jepsen.mynode.nemesis
-  "Faults beyond those of Jepsen's own nemesis: wrong clocks, full disks, changed schemas and replaced nodes."
-  (:require [clojure.string :as str]
-            [jepsen [control :as c]
+  "Injects faults two at a time, and repairs them before the next two. With all of them at once there would hardly ever be a
+  quorum, and so nothing to check."
+  (:require [jepsen [checker :as checker]
+                    [control :as c]
                     [db :as db]
                     [generator :as gen]
                     [nemesis :as nemesis]
                     [random :as rand]]
             [jepsen.control.util :as cu]
             [jepsen.mynode.client :refer [connect rows]]
-            [jepsen.mynode.db :refer [address configure! file mynode]]
-            [jepsen.nemesis.combined :as combined]))
+            [jepsen.mynode.db :refer [address await-node configure! file mynode persist]]
+            [jepsen.nemesis.combined :as combined])
+  (:import (java.sql SQLException)))
 
-(defn on-one
-  "Calls `(f node)` on a random node. Returns the node and the result."
-  [test f]
-  (let [node (rand/nth (:nodes test))]
-    (c/on-nodes test [node] (fn [_test node] (f node)))))
-
-(defn set-clock! [node offset] (cu/write-file! offset (file node "clock")))
+(defn members!
+  "Runs `mynode members`, and asks the nodes other than this one."
+  [test node & args]
+  (c/exec mynode :members args (map address (remove #{node} (:nodes test))) :--cluster-token-file (file node "token")))
 
 (defn replace-node!
-  "Removes a node for good, and adds a new one with an empty disk and a new id in its place."
-  [test db node]
-  (let [old (@(:ids db) node)
-        new (inc (apply max (vals @(:ids db))))
-        others (map address (remove #{node} (:nodes test)))
-        members (fn [& args] (c/exec mynode :members args others :--cluster-token-file (file node "token")))]
-    (members :remove old)
+  "Finishes the removal of a node, and adds a new one with an empty disk and a new id in its place."
+  [{{:keys [ids] :as db} :db :as test} node]
+  (let [id (inc (apply max (vals @ids)))]
+    (persist #(members! test node :remove (@ids node)))
     (db/kill! db test node)
     (c/exec :rm :-rf (file node "data/node"))
-    (swap! (:ids db) assoc node new)
-    (configure! test node new nil)
+    (swap! ids assoc node id)
+    (configure! test node id nil)
     (db/start! db test node)
-    (members :add (str new "=" (address node)) :--timeout 60)))
+    (persist #(try (members! test node :add (str id "=" (address node)))
+                   (catch Exception e ; the answer to an earlier attempt may have been lost
+                     (or (re-find #"is a member already" (ex-message e)) (throw e)))))))
 
 (defn change-schema!
-  "Changes the tables while transactions use them."
-  [node]
-  (with-open [conn (connect node)]
-    (doseq [table (map :table_name (rows conn (str "SELECT table_name FROM information_schema.tables "
-                                                   "WHERE table_schema = 'public'")))
-            change [(str "ALTER TABLE " table " ADD COLUMN extra INT DEFAULT 7")
-                    (str "CREATE INDEX extra_" table " ON " table " (extra)")
-                    (str "ALTER TABLE " table " DROP COLUMN extra")]]
-      (rows conn change))))
+  "Runs these statements for each table, whose name replaces %s. Another fault may make them fail."
+  [node & statements]
+  (try (with-open [conn (connect node)]
+         (doseq [table (rows conn "SELECT table_name FROM information_schema.tables WHERE table_schema = 'public'")
+                 statement statements]
+           (rows conn (format statement (:table_name table))))
+         :changed)
+       (catch SQLException e [:failed (ex-message e)])))
 
-(defrecord Faults [db]
+(defn actions
+  "What Jepsen has no nemesis for, as functions of the test and a node. Its own clock nemesis would set the clock of the whole
+  machine, and its packet nemesis needs netem, which many kernels lack."
+  []
+  (let [leaving (atom nil)]
+    {:skew-clock (fn [_ node]
+                   (doto (str (rand/nth ["+" "-"]) (rand/nth [1 30 3600 100000])) (cu/write-file! (file node "clock"))))
+     :reset-clock (fn [_ node] (cu/write-file! "+0" (file node "clock")))
+     :lose-packets (fn [_ _] (c/exec :iptables :-t :mangle :-A :INPUT :-m :statistic :--mode :random :--probability 0.2
+                                     :-j :DROP))
+     :keep-packets (fn [_ _] (c/exec :iptables :-t :mangle :-F))
+     :fill-disk (fn [_ node] (c/exec :sh :-c (str "! cat /dev/zero > " (file node "data/ballast"))))
+     :free-disk (fn [_ node] (c/exec :rm :-f (file node "data/ballast")))
+     :add-column (fn [_ node] (change-schema! node "ALTER TABLE %s ADD COLUMN IF NOT EXISTS extra INT DEFAULT 7"
+                                              "CREATE INDEX ON %s (extra)"))
+     :drop-column (fn [_ node] (change-schema! node "ALTER TABLE %s DROP COLUMN IF EXISTS extra"))
+     :remove-node (fn [test node]
+                    (reset! leaving node)
+                    (try (members! test node :remove (@(:ids (:db test)) node))
+                         (catch Exception e [:failed (:err (ex-data e))])))
+     :replace-node (fn [test node]
+                     (when (= node @leaving)
+                       (reset! leaving nil)
+                       (replace-node! test node)))
+     :await (fn [_ node] (await-node node) :serving)}))
+
+(defrecord OnNodes [actions]
   nemesis/Reflection
-  (fs [_] #{:skew-clock :reset-clocks :fill-disk :free-disks :change-schema :replace-node})
+  (fs [_] (set (keys actions)))
   nemesis/Nemesis
   (setup! [this _test] this)
   (invoke! [_ test {:keys [f value] :as op}]
-    (assoc op :value
-           (try
-             (case f
-               :skew-clock (on-one test #(set-clock! % value))
-               :reset-clocks (c/on-nodes test (fn [_ node] (set-clock! node "+0")))
-               :fill-disk (on-one test #(c/exec :sh :-c (str "cat /dev/zero > " (file % "data/ballast") " || true")))
-               :free-disks (c/on-nodes test (fn [_ node] (c/exec :rm :-f (file node "data/ballast"))))
-               :change-schema (on-one test change-schema!)
-               :replace-node (on-one test #(replace-node! test db %)))
-             (catch Exception e [:failed (.getMessage e)]))))
+    (assoc op :value (c/on-nodes test (combined/db-nodes test (:db test) value) (actions f))))
   (teardown! [_ _test]))
 
-(defn skew [] {:type :info :f :skew-clock :value (str (rand/nth ["+" "-"]) (rand/nth [1 30 3600 100000]) "s")})
+(def faults
+  "How each fault starts, on which nodes, and how it stops. They are repaired in this order: the last two need a quorum."
+  (array-map
+    :pause {:start :pause :targets [:primaries :minority] :stop :resume}
+    :kill {:start :kill :targets [:primaries :minority :all] :stop :start}
+    :partition {:start :start-partition :targets [:primaries :one :majority :majorities-ring :bridge :one-way]
+                :stop :stop-partition}
+    :packet {:start :lose-packets :targets [:primaries :minority :all] :stop :keep-packets}
+    :clock {:start :skew-clock :targets [:primaries :minority] :stop :reset-clock}
+    :disk {:start :fill-disk :targets [:primaries :minority] :stop :free-disk}
+    :membership {:start :remove-node :targets [:one] :stop :replace-node}
+    :schema {:start :add-column :targets [:one] :stop :drop-column :stop-on :one}))
 
-(def generators
-  "For each fault, a generator of it, and what repairs it."
-  {:clock [(gen/mix [skew (repeat {:type :info :f :reset-clocks})]) {:type :info :f :reset-clocks}]
-   :disk [(cycle [{:type :info :f :fill-disk} {:type :info :f :free-disks}]) {:type :info :f :free-disks}]
-   :schema [(repeat {:type :info :f :change-schema}) nil]
-   :membership [(repeat {:type :info :f :replace-node}) nil]})
+(defn- op [f value] {:type :info :f f :value value})
+
+(defn- start [nodes fault]
+  (let [target (rand/nth (:targets (faults fault)))]
+    (op (:start (faults fault))
+        (case target
+          :bridge (nemesis/bridge (rand/shuffle nodes))
+          :one-way (into {} (for [node nodes] [node #{(rand/nth (vec (remove #{node} nodes)))}]))
+          target))))
+
+(defn- repair [names]
+  (concat (for [[fault {:keys [stop stop-on]}] faults :when (some #{fault} names)] (op stop (or stop-on :all)))
+          [(op :await :all)]))
+
+(def checker
+  "Fails if the nemesis crashed: a fault was not injected, or a node did not serve again after the repair."
+  (reify checker/Checker
+    (check [_ _test history _opts]
+      (let [crashed (filter #(and (= :nemesis (:process %)) (:exception %)) history)]
+        {:valid? (empty? crashed) :crashed (map (juxt :f :error) crashed)}))))
 
 (defn package
-  "A nemesis for these faults: those above, and Jepsen's :partition, :packet, :kill and :pause."
-  [{:keys [db faults interval]}]
-  (let [own (select-keys generators faults)
-        opts {:db db
-              :faults (set faults)
-              :interval interval
-              :partition {:targets [:one :minority :majority :majorities-ring]}
-              :packet {:targets [:one :minority] :behaviors [{:delay {} :loss {}}]}
-              :kill {:targets [:one :minority :all]}
-              :pause {:targets [:one :minority]}}]
-    (combined/compose-packages
-      ; Not Jepsen's clock package: it would change the clock of the whole machine.
-      (cond-> [(combined/partition-package opts) (combined/packet-package opts) (combined/db-package opts)]
-        (seq own)
-        (conj {:nemesis (->Faults db)
-               :generator (gen/stagger interval (apply gen/any (map first (vals own))))
-               :final-generator (keep second (vals own))
-               :perf #{{:name "clock" :fs #{:skew-clock} :start #{:skew-clock} :stop #{:reset-clocks}}
-                       {:name "disk" :fs #{:fill-disk} :start #{:fill-disk} :stop #{:free-disks}}
-                       {:name "schema" :fs #{:change-schema}}
-                       {:name "membership" :fs #{:replace-node}}}})))))
+  "The nemesis, its generators, and how to plot it."
+  [db {names :faults interval :nemesis-interval nodes :nodes}]
+  {:nemesis (nemesis/compose [(combined/db-nemesis db) (combined/partition-nemesis db) (->OnNodes (actions))])
+   :generator (when (seq names)
+                (for [round (repeatedly #(rand/shuffle names))
+                      pair (partition-all 2 round)]
+                  [(for [fault pair] [(gen/sleep interval) (start nodes fault)])
+                   (gen/sleep interval)
+                   (repair pair)]))
+   :final-generator (repair names)
+   :perf (set (for [[fault {:keys [start stop]}] faults] {:name (name fault) :start #{start} :stop #{stop}}))})

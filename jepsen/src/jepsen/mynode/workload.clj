@@ -44,10 +44,8 @@
 
 (defn list-append
   "Transactions that read lists and append to them. Elle infers the order of transactions and looks for cycles."
-  [opts]
-  (assoc (append/test (merge {:key-count 8 :max-txn-length 4 :max-writes-per-key 128
-                              :consistency-models [:strict-serializable]}
-                             opts))
+  [_opts]
+  (assoc (append/test {:key-count 8 :max-txn-length 4 :max-writes-per-key 128 :consistency-models [:strict-serializable]})
          :client (transactions "CREATE TABLE IF NOT EXISTS list (k INT PRIMARY KEY, v TEXT)"
                                (fn [conn k]
                                  (when-let [{v :v} (row conn "SELECT v FROM list WHERE k = ?" k)]
@@ -94,7 +92,7 @@
                      (case f
                        :add (do (rows conn "INSERT INTO element VALUES (?)" value) (ok op))
                        :read (ok (assoc op :value (into #{} (map :v) (rows conn "SELECT v FROM element")))))))
-   :generator (gen/mix [(map (fn [v] {:f :add :value v}) (range)) (repeat {:f :read})])
+   :generator (gen/any (map (fn [v] {:f :add :value v}) (range)) (gen/stagger 1 (repeat {:f :read})))
    :final-generator (gen/each-thread {:f :read})
    :checker (checker/set-full {:linearizable? true})})
 
@@ -121,7 +119,7 @@
                          " ON CONFLICT DO NOTHING")]
                    (fn [conn _test {:keys [f] {:keys [from to amount]} :value :as op}]
                      (case f
-                       :read (ok (assoc op :value (into {} (map (juxt :id :balance)) (rows conn "SELECT * FROM account"))))
+                       :read (ok (assoc op :value (into {} (map (juxt :id :balance)) (rows conn "SELECT id, balance FROM account"))))
                        :transfer (do (jdbc/with-transaction [tx conn]
                                        (rows tx "UPDATE account SET balance = balance - ? WHERE id = ?" amount from)
                                        (rows tx "UPDATE account SET balance = balance + ? WHERE id = ?" amount to))
