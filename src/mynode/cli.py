@@ -408,11 +408,15 @@ def torture(
     seconds: Annotated[float, typer.Option(min=1, help="How long to go on injecting faults.")] = 60,
     seed: Annotated[int, typer.Option(help="Determines the order of faults and operations.")] = 0,
     out: Annotated[Path, typer.Option(help="Directory for the report, the histories and the logs.")] = Path("torture"),
+    fault: Annotated[
+        list[str] | None, typer.Option(help='Inject only this fault, such as "leader killed"; may be repeated.')
+    ] = None,
+    namespaces: Annotated[bool, typer.Option(help="Give each node a network namespace, if allowed to.")] = True,
 ) -> None:
     """Run five nodes, break them while clients work, and check that the clients saw a correct history."""
     from mynode.torture.main import run_torture
 
-    raise typer.Exit(run_torture(seconds, seed, out))
+    raise typer.Exit(run_torture(seconds, seed, out, faults=fault or (), namespaces=namespaces))
 
 
 @app.command()

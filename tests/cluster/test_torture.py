@@ -1,23 +1,34 @@
-"""`mynode torture`, for a short time: the whole way from real processes to the report."""
+"""`mynode torture`, for a minute: the whole way from real processes to the report."""
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from mynode.base.errors import ConfigError
 from mynode.torture.main import run_torture
+from mynode.torture.nemesis import FAULTS
 from mynode.torture.workloads import WORKLOADS
 
 pytestmark = pytest.mark.cluster
 
 
-def test_torture_finds_nothing_wrong_and_reports_it(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    code = run_torture(6, 1, tmp_path, faults=["leader killed", "leader isolated"])
-    assert code == 0, capsys.readouterr().out
+def test_an_unknown_fault_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match='cannot inject the fault "flood"'):
+        run_torture(1, 1, tmp_path, faults=["flood"])
+
+
+def test_torture_finds_nothing_wrong_and_reports_it(tmp_path: Path) -> None:
+    """In a process of its own, which may move to another network namespace."""
+    command = [sys.executable, "-m", "mynode", "torture", "--seconds", "60", "--out", str(tmp_path)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
     page = (tmp_path / "report.html").read_text("utf-8")
     assert "PASSED" in page
-    assert "leader " in page
+    assert any(f"<td>{name}" in page for name in FAULTS)
     assert "//" not in page, "no other hosts"
     histories = {path.stem: path.read_text("utf-8") for path in tmp_path.glob("*.edn")}
     assert len(histories) == len(WORKLOADS)

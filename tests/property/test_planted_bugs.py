@@ -1,7 +1,7 @@
-"""The simulation finds planted bugs outside Raft: in storage, machine, session, client and what connects them.
+"""The simulation finds planted bugs outside Raft: in storage, machine, session, client and front doors.
 
 Bugs in Raft are in `tests/property/test_raft_mutants.py`. `docs/verification.md` has a table of those here, which
-`make planted` computes.
+`make planted` computes. No test relies on what a particular seed does, since any change of timing changes that.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import re
 import sys
 import traceback
 from dataclasses import dataclass
+from functools import cache
 from types import ModuleType
 
 import pytest
@@ -28,6 +29,8 @@ from mynode.client.statement import Statement
 from mynode.machine.machine import Machine
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
+from mynode.postgres.connection import PostgresConnection
+from mynode.postgres.session import PostgresSession
 from mynode.session.autocommit import Autocommit
 from mynode.session.standing import Standing
 from mynode.storage.pages.checkpoint import PageCheckpoint
@@ -42,31 +45,26 @@ MAX_SEEDS = 200
 
 @dataclass(frozen=True)
 class Bug:
-    """`right` in the source of a function of `owner` becomes `wrong`.
-
-    Attributes:
-        seed: the first that shows it, when this was written; after a change of the code it may be another one. None if
-            none of the first seeds does.
-    """
+    """`right` in the source of a function of `owner` becomes `wrong`."""
 
     name: str
     owner: type | ModuleType
     function: str
     right: str
     wrong: str
-    seed: int | None = None
 
 
 BUGS = {
     "storage": [
-        Bug("acknowledged before it is durable", RaftLog, "_write_batch", "self._file.sync()", "pass", seed=0),
-        Bug("no sync at all", MemoryFile, "sync", "self._content.sync()", "pass", seed=0),
+        Bug("acknowledged before it is durable", RaftLog, "_write_batch", "self._file.sync()", "pass"),
+        Bug("no sync at all", MemoryFile, "sync", "self._content.sync()", "pass"),
         Bug(
             "the log is cut before the checkpoint is durable",
             CheckpointerActor,
             "_checkpoint",
-            "engine.log_needed_after",
-            "engine.applied_index",
+            "await self._run_blocking(checkpoint.commit)",
+            "await self._raft.send(CheckpointDone(checkpoint.applied_index, checkpoint.applied_index)); "
+            "await self._run_blocking(checkpoint.commit)",
         ),
         Bug("a checkpoint points to pages that are not durable", PageCheckpoint, "commit", "self._file.sync()", "pass"),
         Bug("a term or vote is not written", RaftLog, "_encode", "persist.hard_state is not None", "False"),
@@ -79,7 +77,6 @@ BUGS = {
             "conflict",
             "in reads.keys",
             "in ()",
-            seed=0,
         ),
         Bug("a retry is applied twice", Machine, "_apply_once", "if earlier is not None", "if False"),
         Bug(
@@ -102,7 +99,6 @@ BUGS = {
             "_apply_once",
             "self._write(editor, version, ((command.counter, next_record),))",
             "pass",
-            seed=0,
         ),
     ],
     "session": [
@@ -114,7 +110,6 @@ BUGS = {
             "get",
             "if key in self.writes.values",
             "if False",
-            seed=0,
         ),
         Bug(
             "a session stays in a transaction that its client gave up", Standing, "follow", "self.end_block()", "return"
@@ -126,6 +121,14 @@ BUGS = {
             "if self._still_holds(request, transaction, view)",
             "if True",
         ),
+        Bug(
+            "a read takes the node's own state",
+            StateAccess,
+            "open_fresh_view",
+            "return await fresh.wait()",
+            "return await self.open_view(0)",
+        ),
+        Bug("a view is served too early", StateMachineActor, "_serve_views", "if at_least <= applied", "if True"),
     ],
     "client": [
         Bug(
@@ -134,7 +137,6 @@ BUGS = {
             "_receive_frames",
             " or attempt.request.sequence != reply.sequence",
             "",
-            seed=0,
         ),
         Bug(
             "a reply at the deadline is dropped",
@@ -156,27 +158,26 @@ BUGS = {
         Bug("a COMMIT without an answer counts as rolled back", Session, "_result_after", "statement.is_sent", "False"),
     ],
     "front doors": [
+        Bug("all connections share a session id", PostgresSession, "__init__", "random.randbytes(16)", "bytes(16)"),
+        Bug("a script is not a transaction", PostgresConnection, "_query", "number == len(statements)", "True"),
+        Bug("a pipeline is not a transaction", PostgresConnection, "_execute", "self._exchange.sync_follows()", "True"),
+        Bug("a script is rolled back at its end", PostgresConnection, "_query", "commits=True", "commits=False"),
         Bug(
-            "a read takes the state that is here",
-            StateAccess,
-            "open_fresh_view",
-            "return await fresh.wait()",
-            "return await self.open_view(0)",
+            "a failed commit at Sync is not reported", PostgresConnection, "_sync", "replies.error(failed.error)", "b''"
         ),
-        Bug("a view is served too early", StateMachineActor, "_serve_views", "if at_least <= applied", "if True"),
     ],
 }
-ALL = [(layer, bug) for layer, bugs in BUGS.items() for bug in bugs]
-FOUND = [(layer, bug) for layer, bug in ALL if bug.seed is not None]
-TRIED = FOUND if IS_SOAK else FOUND[1::3]
+ALL = {bug.name: (layer, bug) for layer, bugs in BUGS.items() for bug in bugs}
+OBVIOUS = ("reads of keys are left out of validation", "a script is rolled back at its end")
+"""Nearly every seed shows these, even in a short run."""
 
 
-def finding(bug: Bug, seed: int) -> str:
+def finding(bug: Bug, seed: int, steps: int) -> str:
     """What the simulation of this seed says about the bug; empty if nothing."""
     with pytest.MonkeyPatch.context() as monkeypatch:
         plant(monkeypatch, bug.owner, bug.function, bug.right, bug.wrong)
         try:
-            simulate(seed, STEPS, lambda _: None)
+            simulate(seed, steps, lambda _: None)
         except Exception as error:
             lines = "".join(traceback.format_exception(error)).splitlines()
             said = [line.strip(" |") for line in lines if re.match(r"[ |]*[\w.]+(Error|Failed|Violation)\b", line)]
@@ -184,19 +185,39 @@ def finding(bug: Bug, seed: int) -> str:
     return ""
 
 
-@pytest.mark.parametrize(("layer", "bug"), TRIED, ids=[bug.name for _, bug in TRIED])
-def test_a_planted_bug_is_found(layer: str, bug: Bug) -> None:
-    assert bug.seed is not None
-    assert finding(bug, bug.seed), f"{layer}: {bug.name}"
+@cache
+def check_without_bug(seed: int, steps: int) -> None:
+    """A finding means nothing if the seed fails anyway."""
+    simulate(seed, steps, lambda _: None)
+
+
+def first_finding(bug: Bug, steps: int) -> tuple[int, str] | None:
+    """How many seeds it takes to find the bug, and what the simulation says then."""
+    for seed in range(1, MAX_SEEDS + 1):
+        if said := finding(bug, seed, steps):
+            check_without_bug(seed, steps)
+            return seed, said
+    return None
+
+
+@pytest.mark.parametrize("name", ALL)
+def test_a_bug_still_fits_the_code(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    _, bug = ALL[name]
+    plant(monkeypatch, bug.owner, bug.function, bug.right, bug.wrong)
+
+
+@pytest.mark.parametrize("name", ALL if IS_SOAK else OBVIOUS)
+def test_a_planted_bug_is_found(name: str) -> None:
+    _, bug = ALL[name]
+    assert first_finding(bug, STEPS if IS_SOAK else 2)
 
 
 def search(words: list[str]) -> None:
     """Print the first seed that shows each bug whose name has one of the words; all if there are none."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
-    for layer, bug in ALL:
+    for layer, bug in ALL.values():
         if not words or any(word in bug.name for word in words):
-            found = ((seed, said) for seed in range(MAX_SEEDS) if (said := finding(bug, seed)))
-            seed, said = next(found, (None, "not found"))
+            seed, said = first_finding(bug, STEPS) or (None, "not found")
             sys.stdout.write(f"| {layer} | {bug.name} | {seed} | {said} |\n")
             sys.stdout.flush()
 

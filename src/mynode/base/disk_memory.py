@@ -200,6 +200,7 @@ class MemoryDisk:
         self._pending: list[tuple[Operation, str, str, _Content]] = []
         self._faults: dict[Operation, int] = {}
         self._power_fails_at: int | None = None
+        self._syncs_with_power: dict[str, int] = {}
 
     # --- the Disk protocol ---
 
@@ -260,12 +261,17 @@ class MemoryDisk:
         self._pending.clear()
         self._faults.clear()
         self._power_fails_at = None
+        self._syncs_with_power.clear()
         self.is_without_power = False
         self.power_losses += 1
 
     def fail_power_after(self, operations: int) -> None:
         """Let the power fail after this many more changing calls: all later calls fail until `crash`."""
         self._power_fails_at = self.operations + operations
+
+    def fail_power_in_sync(self, name: str, *, after: int) -> None:
+        """Let the power fail during a sync of this file, after `after` more successful ones."""
+        self._syncs_with_power[name] = after
 
     def fail(self, operation: Operation, *, after: int = 0) -> None:
         """Let one call of this kind fail with a `DiskError`, after `after` more successful ones."""
@@ -297,6 +303,10 @@ class MemoryDisk:
     def meet_faults(self, operation: Operation, name: str) -> None:
         """Raise the `DiskError` that is planned for this call, if there is one."""
         self.check_power()
+        if operation is Operation.SYNC and name in self._syncs_with_power:
+            self._syncs_with_power[name] -= 1
+            if self._syncs_with_power[name] < 0:
+                self.fail_power_after(0)
         if operation is not Operation.READ:
             if self._power_fails_at is not None and self.operations >= self._power_fails_at:
                 self.is_without_power = True

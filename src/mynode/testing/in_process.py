@@ -15,7 +15,8 @@ from sys import maxsize
 from typing import TypeVar
 
 import trio
-from trio_util import wait_any
+from trio.testing import memory_stream_pair, memory_stream_pump
+from trio_util import move_on_when, wait_any
 
 from mynode.actors.connection import FrontConnection
 from mynode.actors.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
@@ -36,6 +37,7 @@ from mynode.base.limits import CHECKPOINT_ENTRIES, MAX_CLOCK_DRIFT_PERCENT, SEGM
 from mynode.base.process_memory import ProcessMemory
 from mynode.client.transport import Transport
 from mynode.node import Node, NodeFiles, Surroundings, Timing
+from mynode.postgres.server import PostgresServer
 from mynode.session.api import KnownMembers, Row, SessionRequest, StatementReply, StatementRequest
 from mynode.storage.pages import PageEngine
 from mynode.testing.recording import Recorder
@@ -105,12 +107,14 @@ class NodeClock:
     Attributes:
         rate: how fast it runs; 2.0 is twice as fast as it should.
         offset_s: how far the date and time are wrong, in seconds.
+        disk_delay_s: how long each disk operation takes.
     """
 
     network: MemoryNetwork
     node_id: NodeId
     rate: float = 1.0
     offset_s: float = 0.0
+    disk_delay_s: float = 0.0
     _counted_s: float = 0.0
     """The monotonic time at `_since_s`, when the rate was last set."""
     _since_s: float = 0.0
@@ -135,6 +139,8 @@ class NodeClock:
 
     async def run_blocking(self, function: Callable[[], T]) -> T:
         """Run a disk operation, once the node is not paused."""
+        if self.disk_delay_s:
+            await trio.sleep(self.disk_delay_s)
         await self.network.wait_while_paused(self.node_id)
         return function()
 
@@ -337,6 +343,29 @@ class InProcessCluster:
     def transport(self, address: str) -> Transport:
         """The transport to the node at `address`."""
         return _ClientTransport(self, Address.parse(address).port)
+
+    async def connect_postgres(self) -> trio.abc.Stream:
+        """Connect to the PostgreSQL front door of a random node. Raises `OSError` if none runs."""
+        await trio.sleep(LATENCY_S)
+        if not self.nodes:
+            raise ConnectionRefusedError("all nodes are down")
+        node_id = self._random.choice(sorted(self.nodes))
+        server, lost = PostgresServer(self.nodes[node_id].front, self._random), self.disconnected(node_id)
+        here, there = memory_stream_pair()
+
+        async def carry_request() -> None:
+            await trio.sleep(LATENCY_S)
+            await self.network.wait_while_paused(node_id)
+            memory_stream_pump(here.send_stream, there.receive_stream)
+
+        async def serve() -> None:
+            async with there, move_on_when(lost.wait):
+                await server.serve(there)
+
+        here.send_stream.send_all_hook = carry_request
+        here.receive_stream.receive_some_hook = _ClientTransport(self, node_id).wait_for_delivery
+        self._nursery.start_soon(serve)
+        return here
 
     def ended(self, node_id: NodeId) -> trio.Event:
         """An event that is set when the node, as last started, has ended."""

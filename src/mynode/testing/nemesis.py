@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 from random import Random
 from typing import TypeAlias
 
@@ -12,7 +13,9 @@ from trio_util import AsyncValue
 
 from mynode.base.errors import MyNodeError, NotYetError
 from mynode.base.ids import NodeId
+from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
+from mynode.storage.pages.format import FILE_NAME
 from mynode.testing.in_process import InProcessCluster
 
 _Act: TypeAlias = Callable[[], Awaitable[None]]
@@ -50,7 +53,12 @@ class Nemesis:
     async def harm(self, steps: int) -> None:
         """Inject `steps` faults, with a random pause after each."""
         processes: list[_Act] = [self._crash, self._kill, self._stop, self._pause, self._skew]
-        disks: list[_Act] = [self._fail_sync, self._lose_power, self._fill]
+        disks: list[_Act] = [
+            self._fail_sync,
+            self._lose_power,
+            partial(self._lose_power, in_checkpoint=True),
+            self._fill,
+        ]
         links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up]
         operators: list[_Act] = [self._transfer, self._add, self._remove, self._black_out]
         for _ in range(steps):
@@ -78,7 +86,8 @@ class Nemesis:
         voters = [each for each in self._voters() if each not in self._down]
         if not voters or 2 * (len(self._down) + 1) >= len(voters) + len(self._down):
             return None
-        victim = self._random.choice(voters)
+        leaders = [each for each in voters if self._cluster.nodes[each].raft.status().role is Role.LEADER]
+        victim = self._random.choice([*voters, *leaders, *leaders])
         self._down.add(victim)
         self._all_up.value = False
         return victim
@@ -164,13 +173,17 @@ class Nemesis:
                 await self._cluster.crash(victim)
             self._nursery.start_soon(self._bring_back, victim)
 
-    async def _lose_power(self) -> None:
-        """Cut a machine's power after a random number of disk operations, so between two writes of the same update."""
+    async def _lose_power(self, *, in_checkpoint: bool = False) -> None:
+        """Cut a machine's power between two disk operations of the same update."""
         victim = self._victim()
         if victim is not None:
-            operations = self._random.randrange(20)
-            self._say(f"node {victim} loses power after {operations} more disk operations")
-            self._cluster.disks[victim].fail_power_after(operations)
+            if in_checkpoint:
+                self._say(f"node {victim} loses power during a checkpoint")
+                self._cluster.disks[victim].fail_power_in_sync(FILE_NAME, after=self._random.randrange(2))
+            else:
+                operations = self._random.randrange(20)
+                self._say(f"node {victim} loses power after {operations} more disk operations")
+                self._cluster.disks[victim].fail_power_after(operations)
             with trio.CancelScope(shield=True):
                 with trio.move_on_after(3):
                     await self._cluster.ended(victim).wait()

@@ -40,7 +40,7 @@ from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.session.api import Row
 from mynode.testing.callers import TABLES, Caller, Ledger
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.testing.in_process import LATENCY_S, InProcessCluster, SqlClient
 from mynode.testing.nemesis import Nemesis
 from mynode.testing.recording import Recorder
 from mynode.testing.registers import Registers, describe
@@ -49,7 +49,9 @@ from mynode.torture.clients import Clients
 SIZES: Final = (3, 5)
 WORKERS: Final = 2
 CALLERS: Final = 4
-CLIENTS: Final = 3
+CLIENTS: Final = 5
+DISK_DELAYS_S: Final = (0, 0, LATENCY_S, 8 * LATENCY_S)
+"""Disks differ, so that some nodes lag behind, and power can fail while a write is under way."""
 LOST_CONTROL_SHARE: Final = 0.3
 OPERATION_TIMEOUT_S: Final = 6.0
 HEAL_TIMEOUT_S: Final = 60.0
@@ -164,10 +166,13 @@ class _Simulation:
             cluster.network.recorder = self._recorder
             cluster.lost_control_share = LOST_CONTROL_SHARE
             await cluster.start_all()
+            for clock in cluster.clocks.values():
+                clock.disk_delay_s = self._random.choice(DISK_DELAYS_S)
             nursery.start_soon(self._tell_leaders, cluster)
             await cluster.leader()
             nemesis = Nemesis(cluster, self._random, nursery, self._say)
-            await self._work(cluster, nemesis, steps)
+            with trio.fail_after((1 + steps) * HEAL_TIMEOUT_S):
+                await self._work(cluster, nemesis, steps)
             with trio.move_on_after(HEAL_TIMEOUT_S) as limit:
                 await self._verify(cluster, nemesis)
             if limit.cancelled_caught:
@@ -181,7 +186,7 @@ class _Simulation:
         """Run the clients while the nemesis injects faults."""
         options = ClientOptions(spread="round_robin", timeout=OPERATION_TIMEOUT_S)
         async with open_client(cluster.transports(), options, random=Random(self._random.random())) as client:
-            clients = self._clients = Clients(client, Random(self._random.random()), own=CLIENTS, postgres=0)
+            clients = self._clients = Clients(client, cluster.connect_postgres, Random(self._random.random()))
             await clients.create()
             await self._registers.create(client)
             for sql in TABLES:
@@ -194,7 +199,7 @@ class _Simulation:
                     caller = Caller(f"program {number}", self._ledger, Random(self._random.random()))
                     at_work.start_soon(caller.work, client, stop)
                 async with trio.open_nursery() as nursery:
-                    nursery.start_soon(clients.work)
+                    nursery.start_soon(clients.work, CLIENTS)
                     await nemesis.harm(steps)
                     nursery.cancel_scope.cancel()
                 stop.set()

@@ -1,27 +1,32 @@
-"""Runs the workloads: many clients at once, on all nodes and over all protocols, most of them impatient."""
+"""Runs the workloads: many clients at once, on all nodes and over all protocols, most of them impatient.
+
+The clients work in rounds. In each, all of them start on the same workload at nearly the same moment, so that even a
+modest number of operations gives many conflicts.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
+from contextlib import aclosing
 from itertools import count
 from random import Random
 from typing import Final
 
 import trio
 
-from mynode.base.address import Address
 from mynode.base.errors import OutcomeUnknownError
 from mynode.base.sql_errors import SqlError
 from mynode.client.client import Client
-from mynode.torture.databases import HAS_PSYCOPG, Database, NotDone, OwnDatabase, PostgresDatabase, Surprise, Unknown
+from mynode.torture.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
 from mynode.torture.history import Anomaly, Operation, Outcome, Value
-from mynode.torture.workloads import WORKLOADS, Workload
+from mynode.torture.postgres import Connect, PostgresDatabase
+from mynode.torture.workloads import WORKLOADS, SchemaChanges, Tickets, Workload
 
-OWN_CLIENTS: Final = 8
-POSTGRES_CLIENTS: Final = 4 if HAS_PSYCOPG else 0
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
-_LONGEST_PAUSE_S: Final = 0.2
+_ROUND_S: Final = 0.25
+_JITTER_S: Final = 0.008
+_SCHEMA_SHARE: Final = 0.03
 _LAST_TIMEOUT_S: Final = 10.0
 
 
@@ -29,30 +34,24 @@ class Clients:
     """The clients of a run, and what they saw.
 
     Args:
-        client: for the clients over gRPC, `own` of them.
-        addresses: for those over PostgreSQL's protocol, `postgres` of them.
+        client: for the clients over gRPC.
+        connect: for those over PostgreSQL's protocol.
 
     Attributes:
         histories: by workload, in the order of the calls.
         surprises: errors that no fault explains.
     """
 
-    def __init__(
-        self,
-        client: Client,
-        random: Random,
-        *,
-        addresses: Sequence[Address] = (),
-        own: int = OWN_CLIENTS,
-        postgres: int = POSTGRES_CLIENTS,
-    ) -> None:
+    def __init__(self, client: Client, connect: Connect, random: Random) -> None:
         self._client = client
-        self._kinds = [False] * own + [True] * postgres
-        self._addresses = addresses
+        self._connect = connect
         self._random = random
         self._processes = count()
         self._began_s = trio.current_time()
-        self.histories: Mapping[Workload, list[Operation]] = {workload(): [] for workload in WORKLOADS}
+        self._workloads = {kind: kind() for kind in WORKLOADS}
+        self._rounds = [each for kind, each in self._workloads.items() if kind is not SchemaChanges]
+        random.shuffle(self._rounds)
+        self.histories: Mapping[Workload, list[Operation]] = {each: [] for each in self._workloads.values()}
         self.surprises: list[Anomaly] = []
 
     def now(self) -> int:
@@ -63,37 +62,54 @@ class Clients:
         """Create the tables, however slow the machine is."""
         for workload in self.histories:
             for sql in workload.tables:
-                while True:
+                for attempt in count():
                     try:
                         await self._client.execute(sql)
                     except OutcomeUnknownError:
                         continue
-                    except SqlError:  # it was done the time before
-                        pass
+                    except SqlError:
+                        if not attempt:  # otherwise an earlier attempt has done it
+                            raise
                     break
 
-    async def work(self) -> None:
-        """Run operations until this is cancelled."""
-        async with trio.open_nursery() as nursery:
-            for is_postgres in self._kinds:
-                nursery.start_soon(self._work_over, is_postgres)
+    async def work(self, clients: int, *, steady_writers: int = 0) -> None:
+        """Run operations until this is cancelled.
 
-    async def _work_over(self, is_postgres: bool) -> None:
-        random = Random(self._random.random())
+        Args:
+            clients: how many work in rounds; every second one uses PostgreSQL's protocol.
+            steady_writers: how many more write all the time, which shows when the cluster is available.
+        """
+        async with trio.open_nursery() as nursery:
+            for number in range(clients):
+                nursery.start_soon(self._work_in_rounds, bool(number % 2), Random(self._random.random()))
+            for _ in range(steady_writers):
+                nursery.start_soon(self._write_steadily, Random(self._random.random()))
+
+    async def _work_in_rounds(self, is_postgres: bool, random: Random) -> None:
         process = next(self._processes)
         while True:
             timeout_s = random.choice(_TIMEOUTS_S)
-            postgres = PostgresDatabase(random.sample(self._addresses, len(self._addresses)), timeout_s)
-            database: Database = postgres if is_postgres else OwnDatabase(self._client, timeout_s)
-            try:
-                for _ in range(random.randint(10, 100)):
-                    workload = random.choice([*self.histories])
-                    operation = await self._run(process, workload, database, *workload.choose(random))
-                    if operation.outcome is Outcome.UNKNOWN:
-                        process = next(self._processes)
-                    await trio.sleep(random.uniform(0, _LONGEST_PAUSE_S))
-            finally:
-                postgres.close()
+            async with aclosing(PostgresDatabase(self._connect, timeout_s, random)) as postgres:
+                database = postgres if is_postgres else OwnDatabase(self._client, timeout_s)
+                for _ in range(random.randint(5, 30)):
+                    number = int(trio.current_time() / _ROUND_S) + 1
+                    await trio.sleep_until(number * _ROUND_S + random.uniform(0, _JITTER_S))
+                    workload = self._rounds[number % len(self._rounds)]
+                    if random.random() < _SCHEMA_SHARE:
+                        workload = self._workloads[SchemaChanges]
+                    for _ in range(random.randint(1, 2)):
+                        process = await self._run_any(process, workload, database, random)
+
+    async def _write_steadily(self, random: Random) -> None:
+        database, process = OwnDatabase(self._client, max(_TIMEOUTS_S)), next(self._processes)
+        while True:
+            process = await self._run_any(process, self._workloads[Tickets], database, random)
+            await trio.sleep(random.uniform(0, _ROUND_S))
+
+    async def _run_any(self, process: int, workload: Workload, database: Database, random: Random) -> int:
+        """Run the workload's next operation. Returns the process that may run another one."""
+        operation = await self._run(process, workload, database, *workload.choose(random))
+        return next(self._processes) if operation.outcome is Outcome.UNKNOWN else process
 
     async def read_everything(self, client: Client) -> None:
         """Read all keys once more, so that what was lost is found even if nobody has looked since."""

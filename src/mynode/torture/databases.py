@@ -1,4 +1,4 @@
-"""The clients' ways to the database: MyNode's own client over gRPC, and psycopg over PostgreSQL's protocol.
+"""The clients' ways to the database: MyNode's own client here, and PostgreSQL's protocol in `postgres`.
 
 Both tell apart what certainly did not happen (`NotDone`) from what may have happened (`Unknown`). The checkers hold
 them to it. An error that no fault explains is a `Surprise`.
@@ -6,25 +6,18 @@ them to it. An error that no fault explains is a `Surprise`.
 
 from __future__ import annotations
 
-import socket
+from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, suppress
-from importlib.util import find_spec
-from os import dup
-from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
+from typing import Final, TypeAlias
 
-import trio
-
-from mynode.base.address import Address
-from mynode.base.errors import ConnectionFailedError, MyNodeError, OutcomeUnknownError, ProtocolViolationError
+from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
 from mynode.client.client import Client
 from mynode.client.session import Session
 
-if TYPE_CHECKING:
-    import psycopg
-
-HAS_PSYCOPG: Final = find_spec("psycopg") is not None
 Rows: TypeAlias = Sequence[Sequence[object]]
+Call: TypeAlias = tuple[str, Sequence[int | str]]
+"""A statement and its parameters."""
 Execute: TypeAlias = Callable[..., Awaitable[Rows]]
 """Takes a statement with `$1`, …, and its parameters."""
 
@@ -44,26 +37,34 @@ class Surprise(NotDone):
     """It did not happen, for a reason that no fault explains."""
 
 
-class Database(Protocol):
-    """A client that takes at most a certain time for each statement."""
+class Database(ABC):
+    """A client that takes at most a certain time for each statement. Its methods raise `NotDone` and `Unknown`."""
 
     name: str
 
+    @abstractmethod
     async def execute(self, sql: str, *parameters: int | str) -> Rows:
-        """Run a statement in a transaction of its own. Raises `NotDone`, `Unknown`."""
-        ...
+        """Run a statement in a transaction of its own."""
 
+    @abstractmethod
     def transaction(self) -> AbstractAsyncContextManager[Execute]:
-        """Run the block in a transaction. Raises `NotDone`, `Unknown`."""
-        ...
+        """Run the block in a transaction."""
+
+    async def execute_all(self, calls: Sequence[Call]) -> list[Rows]:
+        """Run statements in one transaction."""
+        if len(calls) == 1:
+            return [await self.execute(sql, *parameters) for sql, parameters in calls]
+        async with self.transaction() as execute:
+            return [await execute(sql, *parameters) for sql, parameters in calls]
 
 
-def _not_done(sqlstate: str, text: str) -> NotDone:
+def not_done(sqlstate: str, text: str) -> NotDone:
+    """The exception for an error of the database."""
     is_expected = sqlstate.startswith(_EXPECTED) and sqlstate != ProtocolViolationError.sqlstate
     return (NotDone if is_expected else Surprise)(f"{sqlstate} {text}")
 
 
-class OwnDatabase:
+class OwnDatabase(Database):
     """MyNode's client, which repeats statements on other nodes until the time is over."""
 
     def __init__(self, client: Client, timeout_s: float) -> None:
@@ -98,106 +99,4 @@ class OwnDatabase:
         except OutcomeUnknownError as error:
             raise Unknown(error.message) from error
         except MyNodeError as error:
-            raise _not_done(error.sqlstate, error.message) from error
-
-
-class PostgresDatabase:
-    """A connection of psycopg to one node, and after a failure to the next. One task uses it.
-
-    psycopg blocks, so it runs in a thread.
-    """
-
-    def __init__(self, addresses: Sequence[Address], timeout_s: float) -> None:
-        self._addresses = addresses
-        self._timeout_s = timeout_s
-        self._next = 0
-        self._connection: psycopg.Connection[tuple[object, ...]] | None = None
-        self.name = f"PostgreSQL, {timeout_s:g} s"
-
-    async def execute(self, sql: str, *parameters: int | str) -> Rows:
-        """See `Database`."""
-        connection = await self._connected()
-        return await self._run(connection, sql, parameters, is_last=True)
-
-    @asynccontextmanager
-    async def transaction(self) -> AsyncIterator[Execute]:
-        """See `Database`."""
-        connection = await self._connected()
-
-        async def execute(sql: str, *parameters: int | str) -> Rows:
-            return await self._run(connection, sql, parameters, is_last=False)
-
-        await execute("BEGIN")
-        try:
-            yield execute
-            await self._run(connection, "COMMIT", (), is_last=True)
-        finally:
-            if self._connection is not None and connection.info.transaction_status:
-                with suppress(NotDone, Unknown):
-                    await self._run(connection, "ROLLBACK", (), is_last=False)
-
-    def close(self) -> None:
-        """Close the connection."""
-        if self._connection is not None:
-            self._connection.close()
-            self._connection = None
-
-    async def _connected(self) -> psycopg.Connection[tuple[object, ...]]:
-        import psycopg
-
-        if self._connection is None:
-            self._next += 1
-            address = self._addresses[self._next % len(self._addresses)]
-            where = f"host={address.host} port={address.port} dbname=mynode connect_timeout=2"
-
-            def connect() -> psycopg.Connection[tuple[object, ...]]:
-                return psycopg.connect(where, autocommit=True, cursor_factory=psycopg.RawCursor)
-
-            try:
-                self._connection = await trio.to_thread.run_sync(connect)
-            except psycopg.Error as error:
-                raise NotDone(str(error)) from error
-        return self._connection
-
-    async def _run(
-        self,
-        connection: psycopg.Connection[tuple[object, ...]],
-        sql: str,
-        parameters: Sequence[int | str],
-        *,
-        is_last: bool,
-    ) -> Rows:
-        """Run a statement. If `is_last`, it commits, so without an answer its outcome is unknown."""
-        import psycopg
-
-        def run() -> Rows | psycopg.Error:
-            try:
-                cursor = connection.execute(sql, parameters)
-                return cursor.fetchall() if cursor.description else []
-            except psycopg.Error as error:
-                return error
-
-        is_done = trio.Event()
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._limit, connection, is_done)
-            result = await trio.to_thread.run_sync(run)
-            is_done.set()
-            nursery.cancel_scope.cancel()
-        if not isinstance(result, psycopg.Error):
-            return result
-        if connection.closed:
-            self.close()
-        if is_last and result.sqlstate in (None, OutcomeUnknownError.sqlstate):
-            raise Unknown(str(result)) from result
-        raise _not_done(result.sqlstate or ConnectionFailedError.sqlstate, str(result)) from result
-
-    async def _limit(self, connection: psycopg.Connection[tuple[object, ...]], is_done: trio.Event) -> None:
-        """Shut down the socket at the deadline or when the run ends, so that the thread does not wait any longer."""
-        import psycopg
-
-        try:
-            await trio.sleep(self._timeout_s)
-        finally:
-            if not is_done.is_set():
-                with suppress(OSError, psycopg.Error), socket.socket(fileno=dup(connection.fileno())) as stream:
-                    stream.shutdown(socket.SHUT_RDWR)
+            raise not_done(error.sqlstate, error.message) from error

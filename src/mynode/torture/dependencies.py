@@ -101,8 +101,7 @@ def check_registers(history: Sequence[Operation]) -> list[Anomaly]:
         for kind, key, value in _steps(operation):
             assert value is None or isinstance(value, int)
             if kind == "w":
-                if key in known:
-                    facts.next[key, known[key]].add((key, value))
+                facts.next[key, known.get(key)].add((key, value))  # a blind write at least follows the empty register
             elif key not in known:
                 facts.readers[key, value].append(operation)
             elif known[key] != value:

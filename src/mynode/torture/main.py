@@ -8,6 +8,8 @@ import sys
 import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
+from itertools import count
 from pathlib import Path
 from random import Random
 from typing import Final, TextIO
@@ -22,16 +24,16 @@ from mynode.cluster.directory import ClusterPlan, write_joining_config, write_no
 from mynode.cluster.faults import Action, Fault, Faults
 from mynode.cluster.launcher import Launcher, node_command
 from mynode.cluster.terminal import Terminal
-from mynode.testing.cluster import free_addresses
 from mynode.torture.clients import Clients
-from mynode.torture.databases import HAS_PSYCOPG
 from mynode.torture.history import Anomaly, edn_lines
-from mynode.torture.nemesis import CLOCK, FAULTS, MEMBERS, Nemesis
+from mynode.torture.nemesis import CLOCK, FAULTS, Nemesis
+from mynode.torture.network import Network, open_network
 from mynode.torture.report import Run, page
 from mynode.trio import connect
 
 NODES: Final = 5
-SPARE: Final = (6, 7)
+CLIENTS: Final = 10
+SPARE: Final = (6, 7, 8, 9)
 """Nodes that join during the run. Each takes the place of one that leaves."""
 _MAX_EXTRA_S: Final = 300
 """How much longer than asked a run may take: a few seconds, unless the cluster does not work or the machine is busy."""
@@ -46,7 +48,7 @@ _ENDED_BY_ITSELF: Final = re.compile("exited with code|files are damaged")
 
 
 class _Log(Terminal):
-    """The launcher's terminal, in a file. Notes when a node has ended by itself."""
+    """The launcher's terminal, in a file. Notes when a node has ended by itself, or logs a bug."""
 
     def __init__(self, stream: TextIO) -> None:
         super().__init__(stream)
@@ -57,8 +59,13 @@ class _Log(Terminal):
         if _ENDED_BY_ITSELF.search(text):
             self.surprises.append(Anomaly("a node has ended by itself", (), (text,)))
 
+    def node_line(self, node_id: NodeId, line: str) -> None:
+        super().node_line(node_id, line)
+        if "Traceback" in line:
+            self.surprises.append(Anomaly(f"internal error of node {node_id}", (), (line,)))
 
-def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] = ()) -> int:
+
+def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] = (), namespaces: bool = False) -> int:
     """Torture a cluster for some seconds and write the report; returns the exit code.
 
     Args:
@@ -66,14 +73,23 @@ def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] =
         out: a directory for the page, the histories as EDN and the nodes' logs. The nodes' data are kept there if
             anything is wrong.
         faults: names of the faults to inject; all if empty.
+        namespaces: see `open_network`.
     """
+    possible = [name for name in FAULTS if name != CLOCK or _clock_library()]
+    for name in faults:
+        if name not in possible:
+            hint = "Install libfaketime." if name == CLOCK else f"The faults are: {', '.join(possible)}."
+            raise ConfigError(f'cannot inject the fault "{name}"', hint=hint)
     try:
         out.mkdir(parents=True, exist_ok=True)
         directory = Path(tempfile.mkdtemp(prefix="nodes-", dir=out))
     except OSError as error:
         raise ConfigError(f"cannot write to {out}: {error.strerror}") from error
-    with (out / "nodes.log").open("w", encoding="utf-8") as stream:
-        run = trio.run(_Torture(directory, seed, _Log(stream), faults).run, seconds)
+    with (
+        (out / "nodes.log").open("w", encoding="utf-8") as stream,
+        open_network([*range(1, NODES + 1), *SPARE], namespaces=namespaces) as network,
+    ):
+        run = trio.run(_Torture(directory, seed, _Log(stream), faults or possible, network).run, seconds)
     for name, history in run.histories.items():
         (out / f"{name.replace(' ', '-')}.edn").write_text("\n".join([*edn_lines(history), ""]), "utf-8")
     (out / "report.html").write_text(page(run), "utf-8")
@@ -84,31 +100,34 @@ def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] =
     return EXIT_DONE
 
 
+def _clock_library() -> Path | None:
+    return min(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), default=None)
+
+
 class _Torture:
-    def __init__(self, directory: Path, seed: int, log: _Log, faults: Sequence[str]) -> None:
-        addresses = dict(enumerate(free_addresses(NODES + len(SPARE)), start=1))
+    def __init__(self, directory: Path, seed: int, log: _Log, faults: Sequence[str], network: Network) -> None:
+        self._network = network
+        addresses = network.addresses
         self._everyone = ClusterPlan("torture", directory, addresses)
         self._plan = replace(self._everyone, members={node: addresses[node] for node in addresses if node not in SPARE})
         self._seed = seed
         self._random = Random(seed)
         self._log = log
-        library = next(iter(sorted(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"))), None)
-        self._clock_library = library
-        self._clocks = {node: directory / f"clock-{node}" for node in addresses} if library else {}
-        self._faults = faults or [*FAULTS, MEMBERS, *([CLOCK] if library else [])]
+        self._clocks = {node: directory / f"clock-{node}" for node in addresses} if CLOCK in faults else {}
+        self._faults = faults
         self._run: Run | None = None
 
     async def run(self, seconds: float) -> Run:
         """Run everything, and judge."""
-        write_node_configs(self._plan, _SETTINGS)
+        settings = {**_SETTINGS, "insecure": bool(self._network.namespaces)}  # no other machine reaches the namespaces
+        write_node_configs(self._plan, settings)
         for node in SPARE:
-            write_joining_config(self._plan, node, self._everyone.members[node], _SETTINGS)
+            write_joining_config(self._plan, node, self._everyone.members[node], settings)
         for clock in self._clocks.values():
             clock.write_text("+0")
 
         async def work(faults: Faults) -> None:
-            with trio.move_on_after(seconds + _MAX_EXTRA_S):
-                self._run = await self._work(faults, seconds)
+            self._run = await self._work(faults, seconds)
             scope.cancel()
 
         launcher = Launcher(self._everyone, self._log, work, command=self._command)
@@ -116,60 +135,70 @@ class _Torture:
         with trio.CancelScope() as scope:
             await launcher.run()
         if self._run is None:
-            raise ConfigError("the cluster did not work in time, or the run was interrupted; see nodes.log")
+            raise ConfigError("the run was interrupted")
         return self._run
 
     def _command(self, plan: ClusterPlan, node: NodeId) -> list[str]:
         """The command line of a node, whose clock its file sets."""
-        if self._clock_library is None:
-            return node_command(plan, node)
+        command = [*self._network.namespaces.get(node, ()), *node_command(plan, node)]
+        if not self._clocks:
+            return command
         settings = {
-            "LD_PRELOAD": self._clock_library,
+            "LD_PRELOAD": _clock_library(),
             "FAKETIME_TIMESTAMP_FILE": self._clocks[node],
             "FAKETIME_CACHE_DURATION": 1,
             "FAKETIME_DONT_FAKE_MONOTONIC": 1,
         }
-        return ["env", *(f"{name}={value}" for name, value in settings.items()), *node_command(plan, node)]
+        return ["env", *(f"{name}={value}" for name, value in settings.items()), *command]
 
     async def _work(self, faults: Faults, seconds: float) -> Run:
         addresses = self._plan.addresses
+        where = "in network namespaces" if self._network.namespaces else "on loopback"
+        connections = count()
         began = trio.current_time()
 
         def say(text: str) -> None:
             sys.stdout.write(f"{trio.current_time() - began:7.1f} s  {text}\n")
             sys.stdout.flush()
 
+        async def open_stream() -> trio.abc.Stream:
+            address = self._everyone.members[nemesis.members[next(connections) % len(nemesis.members)]]
+            return await trio.open_tcp_stream(address.host, address.port)
+
         async with (
             connect(",".join(map(str, addresses)), spread="round_robin") as client,
             connect(",".join(map(str, self._everyone.addresses))) as observer,
         ):
-            clients = Clients(client, self._random, addresses=addresses)
+            clients = Clients(client, open_stream, Random(self._random.random()))
             nemesis = Nemesis(
                 observer,
                 self._everyone,
                 faults,
                 self._random,
+                network=self._network,
                 spare=SPARE,
                 clocks=self._clocks,
                 now=clients.now,
                 say=say,
             )
-            await nemesis.leader()
-            await clients.create()
-            say("the clients begin")
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(clients.work)
-                await nemesis.run(self._faults, seconds)
-                nursery.cancel_scope.cancel()
-            ended = clients.now()
-            say("all faults are repaired; reading everything")
-            await nemesis.leader()
-            await clients.read_everything(client)
+            ended = None
+            with trio.move_on_after(seconds + _MAX_EXTRA_S) as limit:
+                await nemesis.leader()
+                await clients.create()
+                say(f"{NODES} nodes run {where}; the clients begin")
+                async with trio.open_nursery() as nursery:
+                    nursery.start_soon(partial(clients.work, CLIENTS, steady_writers=NODES))
+                    await nemesis.run(self._faults, seconds)
+                    nursery.cancel_scope.cancel()
+                ended = clients.now()
+                say("all faults are repaired; reading everything")
+                await clients.read_everything(client)
+            if limit.cancelled_caught:
+                self._log.surprises.append(Anomaly("the cluster does not work without faults", (), ("see nodes.log",)))
         return Run(
-            f"MyNode {__version__}, seed {self._seed}, {seconds:g} s, {NODES} nodes, over gRPC"
-            + (" and PostgreSQL's protocol" if HAS_PSYCOPG else ""),
+            f"MyNode {__version__}, seed {self._seed}, {seconds:g} s, {NODES} nodes {where}",
             {workload.name: history for workload, history in clients.histories.items()},
             nemesis.disturbances,
             [*self._log.surprises, *clients.judge()],
-            ended,
+            ended or clients.now(),
         )

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import permutations, product
 from pathlib import Path
 from random import Random
-from subprocess import DEVNULL
 from typing import Final, TypeAlias
 
 import trio
@@ -16,34 +16,44 @@ from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.faults import Action, Fault, Faults
-from mynode.raft.effects import Role
+from mynode.torture.network import Links, Network
 
-_HELD_S: Final = (1.5, 5.0)
-_CALM_S: Final = (2.0, 4.0)
+_HELD_S: Final = (2.5, 5.0)
+_CALM_S: Final = (1.5, 3.0)
 _STATUS_TIMEOUT_S: Final = 2.0
-_MEMBERSHIP_TIMEOUT_S: Final = 20
+_LOST_PERCENT: Final = 20
+_FLICKER_S: Final = 0.05
 
-Choose: TypeAlias = Callable[[NodeId, tuple[NodeId, ...]], Sequence[Fault]]
-"""Returns what to break, given the leader and the other nodes in random order."""
+Nodes: TypeAlias = tuple[NodeId, ...]
+"""The leader, and then the other members in random order."""
 
-MEMBERS: Final = "members changed"
+
+def _between(some: Nodes, others: Nodes) -> Links:
+    return [*product(some, others), *product(others, some)]
+
+
+MEMBERS: Final = "member replaced"
 CLOCK: Final = "clock wrong"
+PACKETS: Final = "packets lost"
 ALL_KILLED: Final = "all nodes killed"
-FAULTS: Final[Mapping[str, Choose]] = {
-    "leader killed": lambda leader, _: [Fault(Action.KILL, (leader,))],
-    "leader paused": lambda leader, _: [Fault(Action.PAUSE, (leader,))],
-    "leader isolated": lambda leader, _: [Fault(Action.CUT, (leader,))],
-    "leader unheard": lambda leader, _: [Fault(Action.CUT, (leader,), one_way=True)],
-    "leader deaf": lambda leader, others: [Fault(Action.CUT, (each, leader), one_way=True) for each in others],
-    "leader in a minority": lambda leader, others: [
-        Fault(Action.CUT, (each, *others[1:])) for each in (leader, others[0])
-    ],
-    "leader slow": lambda leader, _: [Fault(Action.DELAY, (leader,), delay_ms=200)],
-    "follower killed": lambda _, others: [Fault(Action.KILL, others[:1])],
-    "two nodes killed": lambda leader, others: [Fault(Action.KILL, (leader, others[0]))],
-    "two disks full": lambda leader, others: [Fault(Action.FILL, (leader, others[0]))],
-    ALL_KILLED: lambda leader, others: [Fault(Action.KILL, (leader, *others))],
+_OF_NODES: Final[Mapping[str, Callable[[Nodes], Fault]]] = {
+    "leader killed": lambda nodes: Fault(Action.KILL, nodes[:1]),
+    "leader paused": lambda nodes: Fault(Action.PAUSE, nodes[:1]),
+    "leader slow": lambda nodes: Fault(Action.DELAY, nodes[:1], delay_ms=200),
+    "follower killed": lambda nodes: Fault(Action.KILL, nodes[1:2]),
+    "two nodes killed": lambda nodes: Fault(Action.KILL, nodes[:2]),
+    "two disks full": lambda nodes: Fault(Action.FILL, nodes[:2]),
+    ALL_KILLED: lambda nodes: Fault(Action.KILL, nodes),
 }
+_PARTITIONS: Final[Mapping[str, Callable[[Nodes], Links]]] = {
+    "leader isolated": lambda nodes: _between(nodes[:1], nodes[1:]),
+    "leader unheard": lambda nodes: [*product(nodes[:1], nodes[1:])],
+    "leader deaf": lambda nodes: [*product(nodes[1:], nodes[:1])],
+    "leader in a minority": lambda nodes: _between(nodes[:2], nodes[2:]),
+    "bridge": lambda nodes: _between(nodes[:2], nodes[3:]),  # only one node reaches both halves
+    "ring": lambda nodes: [(node, nodes[place - far]) for place, node in enumerate(nodes) for far in (2, 3)],
+}
+FAULTS: Final = (*_OF_NODES, *_PARTITIONS, PACKETS, CLOCK, MEMBERS)
 
 
 @dataclass(slots=True)
@@ -51,7 +61,7 @@ class Disturbance:
     """A fault, and when it began and was repaired, in nanoseconds since the start of the clients."""
 
     name: str
-    nodes: tuple[NodeId, ...]
+    leader: NodeId
     began: int
     ended: int = 0
 
@@ -73,6 +83,7 @@ class Nemesis:
         faults: Faults,
         random: Random,
         *,
+        network: Network,
         spare: Sequence[NodeId],
         clocks: Mapping[NodeId, Path],
         now: Callable[[], int],
@@ -82,7 +93,8 @@ class Nemesis:
         self._plan = plan
         self._faults = faults
         self._random = random
-        self._members = [node for node in plan.members if node not in spare]
+        self._network = network
+        self.members = [node for node in plan.members if node not in spare]
         self._spare = [*spare]
         self._clocks = clocks
         self._now = now
@@ -90,71 +102,92 @@ class Nemesis:
         self.disturbances: list[Disturbance] = []
 
     async def run(self, names: Sequence[str], seconds: float) -> None:
-        """Inject these faults again and again, and the last one when the time is over."""
+        """Inject these faults again and again, until the time is over and the cluster has recovered."""
         end = trio.current_time() + seconds
+        leader = await self.leader()
         while True:
             for name in self._random.sample(names, len(names)):
-                leader = await self.leader()
-                others = [node for node in self._members if node != leader]
-                self._random.shuffle(others)
-                await self._disturb(name, leader, others)
+                others = [node for node in self.members if node != leader]
+                if name != MEMBERS or self._spare:
+                    await self._disturb(name, (leader, *self._random.sample(others, len(others))))
+                await self.leader()
                 await trio.sleep(self._random.uniform(*_CALM_S))
+                leader = await self.leader()
                 if trio.current_time() >= end:
                     return
 
     async def leader(self) -> NodeId:
-        """The leader, as soon as there is one."""
+        """The leader, as soon as all members run and follow it."""
         while True:
             statuses = [report.status for report in await self._client.status(timeout=_STATUS_TIMEOUT_S)]
-            leaders = [(each.term, each.node_id) for each in statuses if each and each.role is Role.LEADER]
-            if leaders:
-                return max(leaders)[1]
-            await trio.sleep(0.1)
+            followed = [each.leader_id for each in statuses if each and each.node_id in self.members]
+            for node in self.members:
+                if followed.count(node) == len(self.members):
+                    return node
+            await trio.sleep(0.2)
 
-    async def _disturb(self, name: str, leader: NodeId, others: Sequence[NodeId]) -> None:
-        disturbance = Disturbance(name, (leader,), self._now())
+    async def _disturb(self, name: str, nodes: Nodes) -> None:
+        self._say(f"{name}; node {nodes[0]} was the leader")
+        disturbance = Disturbance(name, nodes[0], self._now())
         self.disturbances.append(disturbance)
         try:
             if name == MEMBERS:
-                self._say(f"a new node joins, and node {others[0]} leaves")
-                await self._change_members(others[0])
-            elif name == CLOCK:
-                offset_s = self._random.choice((-3600, -5, 5, 3600))
-                self._say(f"the clock of node {leader} is {offset_s:+,} s off")
-                self._clocks[leader].write_text(f"{offset_s:+d}")
-                await trio.sleep(self._random.uniform(*_HELD_S))
-                self._clocks[leader].write_text("+0")
+                await self._replace(self._random.choice(nodes[:2]))
             else:
-                faults = FAULTS[name](leader, tuple(others))
-                disturbance.nodes = tuple(sorted({node for fault in faults for node in fault.nodes}))
-                self._say(f"{name}: node {' '.join(map(str, disturbance.nodes))}")
-                for fault in faults:
-                    self._faults.act(fault)
-                await trio.sleep(self._random.uniform(*_HELD_S))
+                with trio.move_on_after(self._random.uniform(*_HELD_S)):
+                    await self._break(name, nodes)
         finally:
-            self.heal()
+            self._heal()
             disturbance.ended = self._now()
 
-    def heal(self) -> None:
-        """Repair everything."""
-        self._faults.act(Fault(Action.HEAL, tuple(self._members)))
+    async def _break(self, name: str, nodes: Nodes) -> None:
+        """Inject a fault, and wait until this is cancelled."""
+        if name in _OF_NODES:
+            self._faults.act(_OF_NODES[name](nodes))
+        elif name in _PARTITIONS:
+            self._cut(_PARTITIONS[name](nodes))
+        elif name == CLOCK:
+            self._clocks[nodes[0]].write_text(f"{self._random.choice((-3600, -5, 5, 3600)):+d}")
+        elif self._network.namespaces:
+            self._network.drop([*permutations(nodes, 2)], _LOST_PERCENT)
+        else:  # packets are out of reach, so whole messages are lost
+            random = Random(self._random.random())
+            while True:
+                self._cut([link for link in permutations(nodes, 2) if random.randrange(100) < _LOST_PERCENT])
+                await trio.sleep(_FLICKER_S)
+                self._faults.act(Fault(Action.HEAL, nodes))
+        await trio.sleep_forever()
 
-    async def _change_members(self, leaving: NodeId) -> None:
-        """A new node joins, then another one leaves for good."""
-        if not self._spare:
-            return
+    def _cut(self, links: Links) -> None:
+        if self._network.namespaces:
+            self._network.drop(links)
+        else:
+            for link in links:
+                self._faults.act(Fault(Action.CUT, link, one_way=True))
+
+    def _heal(self) -> None:
+        self._cut(())
+        self._faults.act(Fault(Action.HEAL, tuple(self.members)))
+        for clock in self._clocks.values():
+            if clock.read_text() != "+0":
+                clock.write_text("+0")
+
+    async def _replace(self, leaving: NodeId) -> None:
+        """A new node joins, then this one leaves for good."""
         joining = self._spare.pop()
         self._faults.act(Fault(Action.RESTART, (joining,)))
-        if await self._mynode("members", "add", f"{joining}={self._plan.members[joining]}", "--timeout", "15"):
-            self._members.append(joining)
-            if await self._mynode("members", "remove", str(leaving)):
-                self._members.remove(leaving)
+        await self._change_members("add", f"{joining}={self._plan.members[joining]}")
+        self.members.append(joining)
+        await self._change_members("remove", str(leaving))
+        self.members.remove(leaving)
 
-    async def _mynode(self, *arguments: str) -> bool:
-        """Run a command of operators; returns whether it succeeded."""
-        command = [sys.executable, "-m", "mynode", *arguments, "--cluster-token-file", str(self._plan.token_file)]
-        addresses = [str(self._plan.members[node]) for node in self._members]
-        with trio.move_on_after(_MEMBERSHIP_TIMEOUT_S):
-            done = await trio.run_process([*command, *addresses], check=False, stdout=DEVNULL, stderr=DEVNULL)
-            return done.returncode == 0
-        return False
+    async def _change_members(self, *arguments: str) -> None:
+        """Run `mynode members` until it succeeds, as an operator would."""
+        command = [sys.executable, "-m", "mynode", "members", *arguments]
+        command += [*(str(self._plan.members[node]) for node in self.members)]
+        command += ["--cluster-token-file", str(self._plan.token_file)]
+        while True:
+            done = await trio.run_process(command, check=False, capture_stdout=True, capture_stderr=True)
+            if done.returncode == 0 or b"is a member already" in done.stderr:
+                return
+            self._say(f"trying again after {' '.join(done.stderr.decode().split())}")

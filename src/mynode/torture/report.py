@@ -52,10 +52,10 @@ class Run(Frozen):
 
 
 def is_write(operation: Operation) -> bool:
-    """Whether the operation changes something."""
+    """Whether the operation certainly changes something. A transfer or a swap, for example, may find nothing to do."""
     if operation.function == "txn" and isinstance(operation.asked, tuple):
         return any(isinstance(step, tuple) and step[0] != "r" for step in operation.asked)
-    return operation.function != "read"
+    return operation.function in ("write", "add", "take")
 
 
 def silences(run: Run) -> list[tuple[Disturbance, float]]:
@@ -85,7 +85,7 @@ def page(run: Run) -> str:
         for name, history in run.histories.items()
     ]
     faults = [
-        (each.name, " ".join(map(str, each.nodes)), *(f"{seconds:.1f}" for seconds in (began, ended - began, silence)))
+        (each.name, each.leader, *(f"{seconds:.2f}" for seconds in (began, ended - began, silence)))
         for each, silence in silences(run)
         for began, ended in [(each.began / 1e9, each.ended / 1e9)]
     ]
@@ -102,7 +102,7 @@ def page(run: Run) -> str:
 <h2>Operations</h2>
 {_table(("workload", "operations", "done", "not done", "unknown"), outcomes)}
 <h2>Faults</h2>
-{_table(("fault", "nodes", "began (s)", "lasted (s)", "longest time without a write (s)"), faults)}
+{_table(("fault", "leader before", "began (s)", "lasted (s)", "longest time without a write (s)"), faults)}
 <p>If all nodes were killed, this time counts from their return.</p>
 </html>
 """

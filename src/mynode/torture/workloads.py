@@ -17,7 +17,7 @@ from mynode.torture.checkers import (
     check_single_registers,
     check_unique,
 )
-from mynode.torture.databases import Database, Execute
+from mynode.torture.databases import Call, Database, Rows
 from mynode.torture.dependencies import check_lists, check_registers
 from mynode.torture.history import Anomaly, MicroOperation, Operation, Value
 
@@ -99,25 +99,28 @@ class _Transactions(Workload):
         return [(self.write, key, next(self._numbers))]
 
     async def run(self, database: Database, function: str, asked: Value) -> Value:
-        done: list[MicroOperation] = []
         assert isinstance(asked, tuple)
-        async with database.transaction() as execute:
-            for kind, key, value in asked:
-                done.append((kind, key, await self._read(execute, key) if kind == "r" else value))
-                if kind != "r":
-                    await self._write(execute, key, value)
-        return tuple(done)
+        results = await database.execute_all(
+            [self._read(key) if kind == "r" else self._write(key, value) for kind, key, value in asked]
+        )
+        return tuple(
+            (kind, key, self._value(rows) if kind == "r" else value)
+            for (kind, key, value), rows in zip(asked, results, strict=True)
+        )
 
     def last(self) -> Iterator[Plan]:
         keys = self._keys.all
         for first in range(0, len(keys), self.keys_read_at_once):
             yield "txn", tuple(("r", key, None) for key in keys[first : first + self.keys_read_at_once])
 
-    async def _read(self, execute: Execute, key: int) -> Value:
-        raise NotImplementedError
+    @abstractmethod
+    def _read(self, key: int) -> Call: ...
 
-    async def _write(self, execute: Execute, key: int, value: int) -> None:
-        raise NotImplementedError
+    @abstractmethod
+    def _value(self, rows: Rows) -> Value: ...
+
+    @abstractmethod
+    def _write(self, key: int, value: int) -> Call: ...
 
 
 class Lists(_Transactions):
@@ -130,24 +133,19 @@ class Lists(_Transactions):
         "CREATE TABLE item (list INTEGER, position INTEGER, element INTEGER NOT NULL, PRIMARY KEY (list, position))",
     )
 
-    async def _read(self, execute: Execute, key: int) -> Value:
+    def _read(self, key: int) -> Call:
         if key % 2:
-            rows = await execute("SELECT element FROM item WHERE list = $1 ORDER BY position", key)
-            return tuple(int(str(element)) for (element,) in rows)
-        rows = await execute("SELECT elements FROM list WHERE id = $1", key)
+            return "SELECT element FROM item WHERE list = $1 ORDER BY position", (key,)
+        return "SELECT elements FROM list WHERE id = $1", (key,)
+
+    def _value(self, rows: Rows) -> Value:
         return tuple(int(element) for (elements,) in rows for element in str(elements).split(","))
 
-    async def _write(self, execute: Execute, key: int, value: int) -> None:
+    def _write(self, key: int, value: int) -> Call:
         if key % 2:
-            rows = await execute("SELECT coalesce(max(position), 0) FROM item WHERE list = $1", key)
-            await execute("INSERT INTO item VALUES ($1, $2, $3)", key, int(str(rows[0][0])) + 1, value)
-        else:
-            await execute(
-                "INSERT INTO list VALUES ($1, $2) ON CONFLICT (id) "
-                "DO UPDATE SET elements = list.elements || ',' || excluded.elements",
-                key,
-                str(value),
-            )
+            return "INSERT INTO item VALUES ($1, (SELECT count(*) FROM item WHERE list = $1), $2)", (key, value)
+        longer = "list.elements || ',' || excluded.elements"
+        return f"INSERT INTO list VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET elements = {longer}", (key, str(value))
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_lists(history)
@@ -158,21 +156,40 @@ class Registers(_Transactions):
 
     name = "registers in transactions"
     write = "w"
+    table = "cell"
     tables = ("CREATE TABLE cell (id INTEGER PRIMARY KEY, value INTEGER NOT NULL)",)
 
     def _writing(self, key: int) -> Sequence[MicroOperation]:
         return [("r", key, None), *super()._writing(key)]
 
-    async def _read(self, execute: Execute, key: int) -> Value:
-        rows = await execute("SELECT value FROM cell WHERE id = $1", key)
+    def _read(self, key: int) -> Call:
+        return f"SELECT value FROM {self.table} WHERE id = $1", (key,)
+
+    def _value(self, rows: Rows) -> Value:
         return int(str(rows[0][0])) if rows else None
 
-    async def _write(self, execute: Execute, key: int, value: int) -> None:
-        sql = "INSERT INTO cell VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET value = excluded.value"
-        await execute(sql, key, value)
+    def _write(self, key: int, value: int) -> Call:
+        return f"INSERT INTO {self.table} VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET value = $2", (key, value)
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_registers(history)
+
+
+class LongFork(Registers):
+    """Single statements write each register once, and transactions read the newest few: all must see the same order."""
+
+    name = "long fork"
+    table = "fork"
+    tables = ("CREATE TABLE fork (id INTEGER PRIMARY KEY, value INTEGER NOT NULL)",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._keys = Keys(uses=1, at_once=1)
+
+    def choose(self, random: Random) -> Plan:
+        if random.random() < 0.5:
+            return "txn", (("w", self._keys.take(random), 1),)
+        return "txn", tuple(("r", key, None) for key in self._keys.all[-4:])
 
 
 class SingleRegisters(Workload):
@@ -254,7 +271,7 @@ class Sets(Workload):
     """Single statements add elements to sets, and read whole sets."""
 
     name = "set"
-    tables = ("CREATE TABLE element (set_id INTEGER, element INTEGER NOT NULL)", "CREATE INDEX ON element (set_id)")
+    tables = ("CREATE TABLE element (set_id INTEGER, element INTEGER NOT NULL)",)
 
     def __init__(self) -> None:
         super().__init__()
@@ -262,7 +279,7 @@ class Sets(Workload):
 
     def choose(self, random: Random) -> Plan:
         key = self._keys.take(random)
-        return ("read", (key, None)) if random.random() < 0.1 else ("add", (key, next(self._numbers)))
+        return ("read", (key, None)) if random.random() < 0.3 else ("add", (key, next(self._numbers)))
 
     async def run(self, database: Database, function: str, asked: Value) -> Value:
         assert isinstance(asked, tuple)
@@ -320,4 +337,38 @@ class OnCall(Workload):
         return check_on_call(history)
 
 
-WORKLOADS: Final[Sequence[type[Workload]]] = (Lists, Registers, SingleRegisters, Bank, Sets, Tickets, OnCall)
+class SchemaChanges(Workload):
+    """Columns and an index come and go in the tables of the other workloads, whose checkers must not notice it."""
+
+    name = "schema changes"
+    tables = ()
+    _CHANGES: ClassVar = {
+        "add-column": "ALTER TABLE {} ADD COLUMN IF NOT EXISTS extra INTEGER DEFAULT 7",
+        "drop-column": "ALTER TABLE {} DROP COLUMN IF EXISTS extra",
+        "create-index": "CREATE INDEX IF NOT EXISTS by_set ON {} (set_id)",
+        "drop-index": "DROP INDEX IF EXISTS by_set",
+    }
+
+    def choose(self, random: Random) -> Plan:
+        change = random.choice([*self._CHANGES])
+        return change, "element" if "index" in change else random.choice(("list", "cell", "account", "element"))
+
+    async def run(self, database: Database, function: str, asked: Value) -> Value:
+        await database.execute(self._CHANGES[function].format(asked))
+        return asked
+
+    def check(self, history: Sequence[Operation]) -> list[Anomaly]:
+        return []
+
+
+WORKLOADS: Final[Sequence[type[Workload]]] = (
+    Lists,
+    Registers,
+    LongFork,
+    SingleRegisters,
+    Bank,
+    Sets,
+    Tickets,
+    OnCall,
+    SchemaChanges,
+)
