@@ -15,9 +15,10 @@ from mynode.base.ids import NodeId
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.testing.in_process import InProcessCluster
+from tests.support.examples import IS_SOAK
 
 WRITERS = 5  # one on each node
-SEEDS = range(1)
+SEEDS = range(50 if IS_SOAK else 1)
 WATCHED_S = 3.0
 
 Break = Callable[[InProcessCluster, NodeId], Awaitable[None]]
@@ -53,7 +54,7 @@ async def kill_all(cluster: InProcessCluster, leader: NodeId) -> None:
 
 @pytest.mark.parametrize(
     ("break_", "limit_s"),
-    [(kill_leader, 1.0), (kill_two, 1.0), (isolate, 2.0), (pause, 2.0), (fill_two, 1.0), (kill_all, 2.5)],
+    [(kill_leader, 1.0), (kill_two, 1.0), (isolate, 1.5), (pause, 1.5), (fill_two, 1.0), (kill_all, 2.5)],
 )
 def test_writes_go_on(break_: Break, limit_s: float) -> None:
     silences = [trio.run(longest_silence, break_, seed, clock=MockClock(autojump_threshold=0)) for seed in SEEDS]

@@ -468,6 +468,7 @@ class RaftCore:
         if state.leader is None:
             state.role = next_role(state.role, Cause.LEADER_HEARD)
             self._set_leader(leader)
+            self._election.follow(leader)
         invariant(state.leader == leader, "a term has one leader")
         self._election.leader_heard()
 

@@ -50,8 +50,19 @@ class Election:
         self._timeout = 1 if is_alone else state.random.randrange(shortest, 2 * shortest)
         self._deadline = state.now + self._timeout
 
+    def follow(self, leader: NodeId) -> None:
+        """Should this leader fail, its followers campaign in turn, a heartbeat apart, starting with the next higher id.
+
+        Random timeouts would often all be long, or split the vote. They still decide if the first campaigns fail.
+        """
+        state, config = self._state, self._state.config
+        in_turn = sorted(state.membership.voters, key=lambda voter: (voter <= leader, voter))
+        if state.node_id in in_turn:
+            wait = 1 + in_turn.index(state.node_id) * config.heartbeat_ticks
+            self._timeout = config.election_ticks + wait % config.election_ticks
+
     def leader_heard(self) -> None:
-        """Start the timeout again. Its length stays, because a random number for each message would cost too much."""
+        """Start the timeout again, with the same length."""
         self._leader_heard_at = self._state.now
         self._deadline = self._state.now + self._timeout
 
@@ -65,8 +76,8 @@ class Election:
         if state.config.lease_reads or self.ticks_since_leader >= timeout:
             return
         self._leader_heard_at = state.now - timeout
-        soonest = state.config.heartbeat_ticks + 1
-        self._deadline = min(self._deadline, state.now + soonest + state.random.randrange(timeout // 2 + 1))
+        wait = max(1, self._timeout - timeout)
+        self._deadline = min(self._deadline, state.now + state.config.heartbeat_ticks + wait)
 
     @property
     def ticks_since_leader(self) -> int:

@@ -70,6 +70,7 @@ def test_anomalies_from_the_papers_are_named(history: Sequence[Operation], name:
         ([cells("wx1 ry1"), cells("wy1 rx1")], "G1c"),
         ([cells("rx wx1"), cells("rx wx2")], "G2"),  # lost update
         ([cells("rx ry wy1"), cells("ry rx wx1")], "G2"),  # write skew
+        ([cells("wx1"), cells("wy1"), cells("rx1 ry"), cells("rx ry1")], "G2"),  # long fork
         ([cells("rx wx1", (0, 1)), cells("rx", (2, 3))], "G-single-realtime"),  # stale read
         ([cells("rx wx1"), cells("rx1 rx")], "internal"),
     ],
