@@ -9,6 +9,7 @@
             [jepsen.mynode.client :refer [connect port rows]]))
 
 (def root "/opt/mynode-jepsen")
+(def disk-size "32M")
 (def venv (str root "/venv"))
 (def mynode (str venv "/bin/mynode"))
 
@@ -79,7 +80,7 @@
     (install! (:wheel test))
     (c/exec :mkdir :-p (file node "data"))
     ; A file system of its own, so that the nemesis can fill it.
-    (c/exec :mount :-t :tmpfs :-o "size=32m" :tmpfs (file node "data"))
+    (c/exec :mount :-t :tmpfs :-o (str "size=" disk-size) :tmpfs (file node "data"))
     (cu/write-file! "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08" (file node "token"))
     (c/exec :chmod "600" (file node "token"))
     (cu/write-file! "+0" (file node "clock"))

@@ -10,7 +10,8 @@
   (connect [this {:keys [host]}] (assoc this :node host))
   (disconnect! [this] this)
   (execute! [_ _context {:keys [cmd in] :as action}]
-    (merge action (run ["ip" "netns" "exec" node "bash" "-c" cmd] in)))
+    ; Not `ip netns exec`: what a command mounts would vanish when it ends.
+    (merge action (run ["nsenter" (str "--net=/run/netns/" node) "bash" "-c" cmd] in)))
   (upload! [_ _context local-paths remote-path _opts]
     (core/throw-on-nonzero-exit (run (flatten ["cp" local-paths remote-path]) nil)))
   (download! [_ _context remote-paths local-path _opts]

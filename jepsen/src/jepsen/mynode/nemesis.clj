@@ -9,7 +9,7 @@
                     [random :as rand]]
             [jepsen.control.util :as cu]
             [jepsen.mynode.client :refer [connect rows]]
-            [jepsen.mynode.db :refer [address await-node configure! file mynode persist]]
+            [jepsen.mynode.db :refer [address await-node configure! disk-size file mynode persist]]
             [jepsen.nemesis.combined :as combined])
   (:import (java.sql SQLException)))
 
@@ -53,7 +53,8 @@
      :lose-packets (fn [_ _] (c/exec :iptables :-t :mangle :-A :INPUT :-m :statistic :--mode :random :--probability 0.2
                                      :-j :DROP))
      :keep-packets (fn [_ _] (c/exec :iptables :-t :mangle :-F))
-     :fill-disk (fn [_ node] (c/exec :sh :-c (str "! cat /dev/zero > " (file node "data/ballast"))))
+     ; The write is bounded, and must fail: otherwise the node is not on its own small file system.
+     :fill-disk (fn [_ node] (c/exec :sh :-c (str "! head -c " disk-size " /dev/zero > " (file node "data/ballast"))))
      :free-disk (fn [_ node] (c/exec :rm :-f (file node "data/ballast")))
      :add-column (fn [_ node] (change-schema! node "ALTER TABLE %s ADD COLUMN IF NOT EXISTS extra INT DEFAULT 7"
                                               "CREATE INDEX ON %s (extra)"))
