@@ -74,7 +74,7 @@ async def longest_silence(break_: Break, seed: int) -> float:
             except MyNodeError:
                 continue
             acknowledged.append(trio.current_time())
-            await trio.sleep(0.05)
+            await trio.sleep(0.2)
 
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(5, seed=seed, nursery=nursery)
