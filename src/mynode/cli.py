@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import gc
 import inspect
 import sys
 import traceback
@@ -35,6 +36,7 @@ app = typer.Typer(
 def main() -> None:
     """Run the command line. Expected errors are shown in one line, without a traceback."""
     prepare_streams()
+    gc.set_threshold(50_000)  # Imports create many objects, but no garbage.
     code: str | int | None
     try:
         app()

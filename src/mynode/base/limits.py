@@ -86,6 +86,9 @@ ROWS_INDEXED_AT_ONCE: Final = 5_000
 """If a table has more rows, its new index is built in batches, while others write to the table."""
 INDEX_BATCH_ROWS: Final = 250
 """Rows per batch. Applying a batch blocks a node for about two milliseconds."""
+INDEX_CHUNK_ROWS: Final = 4_000
+INDEX_RUN_BYTES: Final = 48 * MIB
+"""Rows per batch if their entries are sorted first, and the memory for that; see `relation.sorted_run`."""
 
 # --- the hot lane ---------------------------------------------------------------------------------------------------
 LANE_STATEMENTS: Final = 128

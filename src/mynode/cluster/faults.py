@@ -29,6 +29,7 @@ from trio_util import AsyncValue
 from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
+from mynode.cluster.forking import ForkedNode
 from mynode.node.faults import NodeFaults
 
 DEFAULT_DELAY_MS: Final = 100
@@ -77,23 +78,23 @@ class Faults:
         self.killed: AsyncValue[frozenset[NodeId]] = AsyncValue(frozenset())
         self.paused: frozenset[NodeId] = frozenset()
         self.broken = {node: AsyncValue(NodeFaults()) for node in nodes}
-        self._processes: dict[NodeId, trio.Process] = {}
+        self._processes: dict[NodeId, trio.Process | ForkedNode] = {}
 
     # --- for the launcher --------------------------------------------------------------------------------------------
 
     @contextmanager
-    def running(self, node: NodeId, process: trio.Process) -> Iterator[None]:
+    def running(self, node: NodeId, process: trio.Process | ForkedNode) -> Iterator[None]:
         """This process runs the node during the block."""
         self._processes[node] = process
         if node in self.killed.value:  # meanwhile
-            process.kill()
+            process.send_signal(signal.SIGKILL)
         try:
             yield
         finally:
             del self._processes[node]
             self.paused -= {node}
 
-    async def tell(self, node: NodeId, process: trio.Process) -> None:
+    async def tell(self, node: NodeId, process: trio.Process | ForkedNode) -> None:
         """Tell the node what is broken, now and after each change."""
         assert process.stdin is not None
         with suppress(trio.BrokenResourceError):  # the process has ended

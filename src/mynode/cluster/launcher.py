@@ -20,6 +20,7 @@ from mynode.base.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.base.ids import NodeId
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.faults import Faults
+from mynode.cluster.forking import ForkedNode
 from mynode.cluster.terminal import Terminal
 
 STOP_TIMEOUT_S = 15
@@ -71,6 +72,13 @@ class Launcher:
         self._stopping = trio.Event()
         self._failure: ConfigError | None = None
         self._damaged: set[NodeId] = set()
+        self._forked: dict[NodeId, ForkedNode] = {}
+
+    def fork_nodes(self) -> None:
+        """Start the nodes now, which is quicker than in `run`. Call this before Trio starts."""
+        if sys.platform == "linux":
+            for node_id in self._plan.members:
+                self._forked[node_id] = ForkedNode(node_command(self._plan, node_id), node_environment())
 
     async def run(self) -> None:
         """Run until a signal has stopped all nodes. If a node cannot start, stop the others and raise `ConfigError`."""
@@ -110,7 +118,7 @@ class Launcher:
         while True:
             async with move_on_when(self._stopping.wait):
                 await self.faults.may_start(node_id)
-            if self._stopping.is_set():
+            if self._stopping.is_set() and node_id not in self._forked:
                 break
             started = trio.current_time()
             code, last_line = await self._run_node(node_id)
@@ -147,7 +155,7 @@ class Launcher:
     async def _run_node(self, node_id: NodeId) -> tuple[int, str]:
         """Run the node once. Returns its exit code (negative: the signal that killed it) and its last log line."""
         with trio.CancelScope(shield=True):
-            process = await trio.lowlevel.open_process(
+            process = self._forked.pop(node_id, None) or await trio.lowlevel.open_process(
                 self._command(self._plan, node_id),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
@@ -164,14 +172,14 @@ class Launcher:
                     nursery.cancel_scope.cancel()
         return code, last_line
 
-    async def _stop_node_when_stopping(self, process: trio.Process) -> None:
+    async def _stop_node_when_stopping(self, process: trio.Process | ForkedNode) -> None:
         await self._stopping.wait()
-        process.terminate()
+        process.send_signal(signal.SIGTERM)
         process.send_signal(signal.SIGCONT)  # in case that it is paused
         await trio.sleep(STOP_TIMEOUT_S)
-        process.kill()
+        process.send_signal(signal.SIGKILL)
 
-    async def _show_log(self, node_id: NodeId, process: trio.Process) -> str:
+    async def _show_log(self, node_id: NodeId, process: trio.Process | ForkedNode) -> str:
         """Copy the node's output to the terminal until it ends; returns the last line."""
         last_line = ""
         rest = b""

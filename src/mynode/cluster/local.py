@@ -54,7 +54,9 @@ def run_local_cluster(nodes: int, base_port: int, directory: Path, serve_console
             terminal.say(f"there is no console: {error.message}")
         else:
             beside.append(partial(serve_console, plan, console))
-        trio.run(Launcher(plan, terminal, *beside).run)
+        launcher = Launcher(plan, terminal, *beside)
+        launcher.fork_nodes()
+        trio.run(launcher.run)
 
 
 async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Address, _: Faults) -> None:

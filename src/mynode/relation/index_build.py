@@ -33,7 +33,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from mynode.base.limits import INDEX_BATCH_ROWS, MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
+from mynode.base.limits import MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
@@ -123,16 +123,16 @@ def building(draft: Index) -> Index:
 
 def is_filled(transaction: Transaction, table: Table, index: Index) -> bool:
     """Whether an index that is being built has all its entries."""
-    return _progress(transaction, table, index) == TableRows(table).high
+    return progress(transaction, table, index) == TableRows(table).high
 
 
-def _progress(transaction: Transaction, table: Table, index: Index) -> bytes:
+def progress(transaction: Transaction, table: Table, index: Index) -> bytes:
     """The key of the row with which the build continues; `TableRows.high` if the index has all its entries."""
     return transaction.get(entries_of(table, index).prefix) or TableRows(table).low
 
 
-def add_batch(transaction: Transaction, table: Table, index: Index, most_rows: int = INDEX_BATCH_ROWS) -> None:
-    """Add the entries of the next rows, and record the progress. The transaction must have no other writes.
+def add_batch(transaction: Transaction, table: Table, index: Index, low: bytes, most_rows: int) -> None:
+    """Add the entries of the rows from `low` on, and record the progress. The transaction must have no other writes.
 
     The range behind the last row does not enter the read set: whoever inserts a row there adds its entry.
 
@@ -142,7 +142,7 @@ def add_batch(transaction: Transaction, table: Table, index: Index, most_rows: i
     rows, entries = TableRows(table), entries_of(table, index)
     reached = rows.high
     first_unread: bytes | None = None
-    found = transaction.view.scan(_progress(transaction, table, index), rows.high)
+    found = transaction.view.scan(low, rows.high)
     for count, (key, record) in enumerate(found):
         pause_if_due()
         if count == most_rows or transaction.writes.size_bytes > _MOST_BYTES:

@@ -35,9 +35,11 @@ from mynode.relation.index_build import (
     building,
     drop_index,
     is_filled,
+    progress,
     unfinished,
 )
 from mynode.relation.schema import Index, Table
+from mynode.relation.sorted_run import SortedRun
 from mynode.session.api import Completion
 from mynode.session.effects import Backoff, OpenView
 from mynode.session.steps import Steps, WriteResult, open_view, propose
@@ -56,6 +58,7 @@ class IndexBuild:
         self._sequence = 0
         self._rows = INDEX_BATCH_ROWS
         self._seen: Version = 0
+        self._run: SortedRun | None = None
 
     def run(self) -> Steps[None]:
         """Run until all entries are there, or until the statement must look again at what there is.
@@ -89,6 +92,8 @@ class IndexBuild:
             if isinstance(outcome, Committed):
                 if violation is not None:
                     raise violation
+                if self._run is not None:
+                    self._run.committed()
                 has_begun = True
                 attempt = 1
                 self._seen = outcome.version
@@ -104,9 +109,14 @@ class IndexBuild:
         If two rows have the same values, or an expression fails, drop the index instead, and return the error to raise
         when this is committed.
         """
+        low, run = progress(transaction, table, index), self._run
+        if run is None or run.table != table or run.end <= low:
+            run = self._run = SortedRun(transaction.view, table, index, low)
+        if run.add_batch(transaction):
+            return None
         savepoint = transaction.writes.savepoint()
         try:
-            add_batch(transaction, table, index, self._rows)
+            add_batch(transaction, table, index, run.skip(low), self._rows)
         except SqlError as error:
             transaction.writes.rollback_to(savepoint)
             drop_index(transaction, table, index)
