@@ -35,9 +35,8 @@ async def test_it_says_how_to_connect_and_ctrl_c_stops_all(tmp_path: Path) -> No
         assert f"127.0.0.1:{cluster.base_port}" in cluster.said
         cluster.process.send_signal(signal.SIGINT)
         assert await cluster.end() == 0
-        _, _, after = cluster.said.partition("stopping all nodes\n")
-        assert "it restarts" not in after
-        assert "Traceback" not in after
+        assert "it restarts" not in cluster.said
+        assert "Traceback" not in cluster.said
         assert not any_lives(nodes)
 
 

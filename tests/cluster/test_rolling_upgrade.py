@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -31,8 +30,7 @@ def older_source(directory: Path) -> Path:
         pytest.skip(f"git is not installed: {error}")
     if done.returncode:
         pytest.skip(f"there is no older commit: {done.stderr.strip()}")
-    with tarfile.open(archive) as older:
-        older.extractall(directory, filter="data")
+    subprocess.run(["tar", "-xf", archive], cwd=directory, check=True)
     return directory / "src"
 
 

@@ -81,3 +81,29 @@ async def test_updates_in_transactions_wait_for_each_other_after_the_first_confl
             assert rows == [(5 * workers,), *[(5,)] * workers]
             assert conflicts < workers
         nursery.cancel_scope.cancel()
+
+
+async def test_updates_in_opposite_orders_fail_only_with_40001(autojump_clock: MockClock) -> None:
+    async def work(client: Client, rows: tuple[int, int]) -> None:
+        async with client.session(node=0) as session:
+            for _ in range(8):
+                try:
+                    async with session.transaction():
+                        for row in rows:
+                            await session.execute("UPDATE t SET n = n + 1 WHERE id = ?", (row,))
+                            await trio.sleep(0.1)
+                except SerializationFailureError as error:
+                    messages.append(error.message)
+
+    messages: list[str] = []
+    async with trio.open_nursery() as nursery:
+        cluster = InProcessCluster(1, seed=1, nursery=nursery)
+        await cluster.start_all()
+        async with open_client(cluster.transports(), ClientOptions(), random=Random(1)) as client:
+            await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)")
+            await client.execute("INSERT INTO t VALUES (1, 0), (2, 0)")
+            async with trio.open_nursery() as workers:
+                workers.start_soon(work, client, (1, 2))
+                workers.start_soon(work, client, (2, 1))
+        nursery.cancel_scope.cancel()
+    assert any("deadlock" in message for message in messages)

@@ -38,8 +38,8 @@ class Alarms:
     def ring_until(self, time: float) -> None:
         """Call the functions whose deadline is not after `time`."""
         for ring in [ring for ring, deadline in self._deadlines.items() if deadline <= time]:
-            del self._deadlines[ring]
-            ring()
+            if self._deadlines.pop(ring, None) is not None:  # An earlier one may have cleared it.
+                ring()
 
     async def run(self) -> None:
         """Run the timer until it is cancelled."""

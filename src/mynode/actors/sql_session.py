@@ -139,7 +139,7 @@ class SqlSessionActor:
         self._seat: Seat | None = None
         """For a statement that takes turns with others, or a transaction that holds much memory; see `turns`."""
         self._is_out_of_memory = False
-        self._idle = trio.CancelScope()
+        self._idle_deadline = inf
         self._cancelled_by_client = False
         self._draining = False
         self._stopping = False
@@ -185,7 +185,8 @@ class SqlSessionActor:
         """See `Seat.end`."""
         if self._running is None:
             self._is_out_of_memory = self._session.is_holding
-            self._idle.cancel()
+            if self._is_out_of_memory:
+                self._alarms.set(self._release_idle, trio.current_time())
         elif isinstance(self._current, Emit) and not self._current.reply.is_final:
             self._is_out_of_memory = True
             self._interrupt()
@@ -241,6 +242,7 @@ class SqlSessionActor:
             return
         finally:
             self._give_claims_back()
+            self._alarms.clear(self._release_idle)
             self._session.end()
             if self._seat is not None:
                 self._seat.rest(0)
@@ -248,23 +250,31 @@ class SqlSessionActor:
 
     async def _requests_in_time(self) -> list[StatementRequest]:
         """Wait for requests. Meanwhile an open transaction may have to release its view, or may be rolled back."""
-        idle_since = trio.current_time()
-        while True:
-            if self._is_out_of_memory:
-                self._session.end_transaction(self._turns.used_up())
-                self._give_claims_back()
-                self._give_back()
-            idle_deadline = idle_since + self._session.idle_timeout_s(self._timeouts.idle_in_transaction_s)
-            view_deadline = self._view_deadline if self._session.holds_view else inf
-            with trio.CancelScope(deadline=min(idle_deadline, view_deadline)) as self._idle:
-                return await self._inbox.drain()
-            if self._is_out_of_memory:
-                continue
-            if idle_deadline <= view_deadline:
-                self._session.time_out_transaction()
-                self._give_claims_back()
-            else:
-                self._session.let_go_of_view()
+        self._idle_deadline = trio.current_time() + self._session.idle_timeout_s(self._timeouts.idle_in_transaction_s)
+        self._release_idle()
+        try:
+            return await self._inbox.drain()
+        finally:
+            self._alarms.clear(self._release_idle)
+
+    def _release_idle(self) -> None:
+        """Release what an idle session must not hold any longer, and set an alarm for the rest."""
+        if self._running is not None:
+            return
+        now = trio.current_time()
+        if self._is_out_of_memory:
+            self._session.end_transaction(self._turns.used_up())
+            self._idle_deadline = inf
+            self._give_claims_back()
+            self._give_back()
+        elif now >= self._idle_deadline:
+            self._session.time_out_transaction()
+            self._idle_deadline = inf
+            self._give_claims_back()
+        elif now >= self._view_deadline and self._session.holds_view:
+            self._session.let_go_of_view()
+        view_deadline = self._view_deadline if self._session.holds_view else inf
+        self._alarms.set(self._release_idle, min(self._idle_deadline, view_deadline))
 
     async def _execute(self, request: StatementRequest) -> None:
         self._running = self._newest = request.sequence

@@ -26,6 +26,8 @@ from mynode.session.api import (
 
 FRAME_BYTES: Final = MAX_APPEND_BYTES
 """A frame is sent once it holds about this many bytes of requests."""
+REPLIES_AT_ONCE: Final = 32
+"""After this many replies, their sessions send their next statements, so that the node works while the client does."""
 CLOSE_TIMEOUT_S: Final = 1.0
 
 invariant(FRAME_BYTES + MAX_TRANSACTION_BYTES < MAX_REQUEST_FRAME_BYTES, "a frame and one more request fit")
@@ -254,7 +256,10 @@ class Link:
         while True:
             replies = await self._stream.receive()
             self._frames_heard += 1
-            for reply in replies:
+            for number, reply in enumerate(replies):
+                if number and not number % REPLIES_AT_ONCE:
+                    await trio.lowlevel.checkpoint()  # for their sessions
+                    await trio.lowlevel.checkpoint()  # for `_send_frames`
                 if isinstance(reply, KnownMembers):
                     self._on_members(reply)
                     continue

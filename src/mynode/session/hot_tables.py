@@ -32,6 +32,9 @@ class HotTables:
     def __bool__(self) -> bool:
         return bool(self._left)
 
+    def __contains__(self, row_key: bytes) -> bool:
+        return row_key[:AREA_BYTES] in self._left
+
     def lost(self, key: bytes) -> None:
         """A transaction has lost a conflict over this key."""
         if key[:1] not in (ROWS, INDEXES):

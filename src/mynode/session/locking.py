@@ -104,14 +104,23 @@ class Locking:
         yield from self._runner.send(request, _opened(block).version, columns[:width], run)
 
     def claim_changes(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:
-        """Claim the rows that an UPDATE or DELETE is going to change, if its tables are hot. Raises as `run`."""
+        """Claim the rows that an UPDATE or DELETE is going to change, if its tables are hot.
+
+        The client has not asked for claims, so a deadlock is reported as the conflict that it would otherwise be.
+        """
         block.check_usable()
 
         def find(trial: Transaction, _: frozenset[bytes]) -> set[bytes]:
             return self._runner.changed_rows(request, parsed, trial, block.now)
 
-        yield from self._runner.opened(block)
-        yield from self._claim(block, find, ClaimWait.WAIT, is_shared=False)
+        transaction = yield from self._runner.opened(block)
+        last_read = next(reversed(transaction.reads.keys), b"")
+        if last_read in self._runner.standing.hot_tables and last_read not in transaction.writes.values:
+            return  # It has read the row first. If it had to wait for a change of that row, it would fail anyway.
+        try:
+            yield from self._claim(block, find, ClaimWait.WAIT, is_shared=False)
+        except DeadlockError as error:
+            raise SerializationFailureError(f"could not serialize access: {error.message}", hint=error.hint) from None
 
     def _claim(
         self,
