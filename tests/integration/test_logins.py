@@ -19,14 +19,18 @@ from structlog.testing import capture_logs
 
 from mynode.actors import logins
 from mynode.actors.logins import Authentication, Caller
+from mynode.actors.rpc_front import no_roles
 from mynode.base.access import parse_target
 from mynode.base.address import Address
 from mynode.base.certificates import Certificates
-from mynode.base.errors import InvalidPasswordError, NotProvenError
+from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
+from mynode.base.scram import Verifier
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.cluster.certificates import create_ca, create_client, create_node
 from mynode.embedded import EmbeddedTransport, open_embedded
+from mynode.relation.roles import Roles
 from mynode.rpc.operator import ask_transfer
+from mynode.rpc.watch import open_reports
 from mynode.trio import connect
 from tests.support.grpc import IndependentClient, make, serving
 from tests.support.ports import ScriptedNode
@@ -193,6 +197,35 @@ async def test_metrics_are_for_users_and_health_is_for_everybody(node: Node) -> 
     assert b"Basic realm" in refused
     header = f"Authorization: Basic {b64encode(b'ada:correct horse').decode()}\r\n"
     assert b"mynode_raft_term" in await get("/metrics", header)
+
+
+async def test_strangers_cannot_watch(node: Node) -> None:
+    with pytest.raises(MyNodeError, match="a user and a password are needed"):
+        async with open_reports(node.address) as reports:
+            await reports.next()
+
+
+async def test_a_user_postgres_that_is_dropped_during_its_login(node: Node, transport: EmbeddedTransport) -> None:
+    door, caller = logins.Logins(transport.sessions), Caller("elsewhere", is_here=False)
+    async with connect(node.certified("mynode")) as client:
+        await client.execute("CREATE USER postgres PASSWORD 'known'")
+        verifier = await door.admit(caller, "postgres")
+        await client.execute("DROP USER postgres")
+    assert isinstance(verifier, Verifier)
+    with pytest.raises(InvalidPasswordError):
+        await door.name_of(caller, "postgres", verifier)
+
+
+async def test_a_restarted_node_does_not_trust_the_roles_of_its_checkpoint() -> None:
+    class Restarted(ScriptedNode):
+        async def roles(self, *, fresh: bool) -> Roles:
+            if fresh:
+                raise NoQuorumError("no leader")
+            return await no_roles(fresh)
+
+    async with serving(Restarted()) as address:
+        with pytest.raises(psycopg.OperationalError, match="no quorum since it started"):
+            await in_thread(lambda: psycopg.connect(f"postgresql://mynode@{address}/mynode"))
 
 
 async def test_operators_need_no_token(node: Node) -> None:

@@ -79,10 +79,10 @@ class SessionDatabase:
         self.lane = Lane(engine=self.engine, now=lambda: NOW, random=Random(0))
         self.lane_refuses: LaneRefusal | None = None
 
-    def session(self, *, session_id: SessionId | None = None) -> LocalSession:
+    def session(self, *, session_id: SessionId | None = None, user: str = "mynode") -> LocalSession:
         """A new session; with the id of another one, it is the same client on another node."""
         self._sessions += 1
-        return LocalSession(self, session_id or self._sessions.to_bytes(16, "big"), Random(self._sessions))
+        return LocalSession(self, session_id or self._sessions.to_bytes(16, "big"), Random(self._sessions), user)
 
     def apply(self, command: Command) -> Outcome:
         entry = Entry(1, self.machine.applied_index + 1, EntryKind.COMMAND, b"p" * 12, encode_command(command))
@@ -156,14 +156,14 @@ class LocalSession:
         transaction: what each request says of that; see `StatementRequest`.
     """
 
-    def __init__(self, database: SessionDatabase, session_id: SessionId, random: Random) -> None:
+    def __init__(self, database: SessionDatabase, session_id: SessionId, random: Random, user: str = "mynode") -> None:
         self.id = session_id
         self.sequence = 0
         self.transaction: int | None = None
         self._database = database
         self._context = copy_context()  # as of a task: the session's time zone is in it
         self.session = Session(
-            session_id, engine=database.engine, now=lambda: NOW, random=random, standings=database.standings
+            session_id, engine=database.engine, now=lambda: NOW, random=random, standings=database.standings, user=user
         )
 
     def request(

@@ -10,6 +10,9 @@ The second rule is for the first minutes of a cluster. It ends as soon as the su
 `authentication` can also end it earlier, or bring it back if that password is lost. With `insecure = true`, the rule
 includes clients on other machines.
 
+After a restart, a node knows only the roles of its last checkpoint, in which the superuser may have an old password or
+none. So until it has caught up once, it admits clients only to monitoring.
+
 A wrong password costs a second. A user that does not exist looks like one with another password.
 """
 
@@ -18,6 +21,7 @@ from __future__ import annotations
 import hmac
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
 from ipaddress import IPv6Address, ip_address
 from typing import Any, Final, Literal, TypeAlias
@@ -28,7 +32,7 @@ import trio
 from mynode.actors.ports import SessionPort
 from mynode.base.certificates import user_of
 from mynode.base.cluster_token import ClusterToken
-from mynode.base.errors import InvalidPasswordError, NotProvenError
+from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.frozen import Frozen
 from mynode.base.scram import SALT_BYTES, Verifier
 from mynode.base.seldom import Seldom
@@ -40,6 +44,10 @@ log = structlog.get_logger(__name__)
 Authentication: TypeAlias = Literal["auto", "required", "trust"]
 FAILURE_S: Final = 1.0
 """How long a client waits for the answer to a wrong password."""
+FRESH_ROLES_S: Final = 2.0
+"""How long a login waits for a quorum before it uses the roles that this node knows."""
+CATCHING_UP_S: Final = 5.0
+"""How long a login waits for a node that has just started."""
 _LOGGED_CHARS: Final = 63
 
 
@@ -96,6 +104,21 @@ class Logins:
         self._secret = os.urandom(SALT_BYTES) if token is None else token.secret_for(b"salts of unknown users")
         self._seldom = Seldom()
         self._checking = trio.CapacityLimiter(1)
+        self._has_caught_up = False
+
+    async def catch_up(self) -> None:
+        """Call this before a login that gives access to data. Raises `NoQuorumError`; see above."""
+        if not self._has_caught_up:
+            await self._newest_roles(CATCHING_UP_S)
+        if not self._has_caught_up:
+            raise NoQuorumError("this node has had no quorum since it started", hint="Use another node.")
+
+    async def _newest_roles(self, patience_s: float = FRESH_ROLES_S) -> Roles:
+        with trio.move_on_after(patience_s), suppress(MyNodeError):
+            roles = await self._sessions.roles(fresh=True)
+            self._has_caught_up = True
+            return roles
+        return await self._sessions.roles(fresh=False)
 
     async def admit(self, caller: Caller, name: str | None, *, needs_proof: bool = False) -> str | Verifier:
         """The user, if the client needs no password. Otherwise what to check the password with.
@@ -112,7 +135,7 @@ class Logins:
         wanted = name or caller.certified
         if wanted is None:
             raise NotProvenError("a user and a password are needed", hint=_how_to_begin(roles))
-        role = _find(await self._sessions.roles(fresh=True), wanted)
+        role = _find(await self._newest_roles(), wanted)
         if role is not None and role.can_login and caller.certified == role.name:
             return role.name
         if role is None or not role.can_login or role.password is None or _has_expired(role):
@@ -127,22 +150,28 @@ class Logins:
         user = name or caller.certified or SUPERUSER
         if not await trio.to_thread.run_sync(admitted.accepts, password, limiter=self._checking):
             raise await self.refusal(caller, user)
-        return await self.name_of(user)
+        return await self.name_of(caller, user, admitted)
 
     async def check_operator(self, caller: Caller, name: str | None, password: str) -> None:
         """Raises an error unless the client has proved to be a member of the role `mynode_operator`."""
+        await self.catch_up()
         user = await self.log_in(caller, name, password, needs_proof=True)
-        roles = await self._sessions.roles(fresh=True)
+        roles = await self._sessions.roles(fresh=False)
         role = roles.get(user)
         if role is None or not (role.is_superuser or roles[OPERATOR].id in reached(roles, role)):
             raise InsufficientPrivilegeError(
                 f'user "{user}" may not operate the cluster', hint=f"This needs the role {OPERATOR}."
             )
 
-    async def name_of(self, user: str) -> str:
-        """The role's name for a user who has shown the right password, since `postgres` can mean `mynode`."""
+    async def name_of(self, caller: Caller, user: str, proven: Verifier) -> str:
+        """The role's name for a user who has shown the right password, since `postgres` can mean `mynode`.
+
+        Raises `InvalidPasswordError` if the role was dropped or got another password during the login.
+        """
         role = _find(await self._sessions.roles(fresh=False), user)
-        return user if role is None else role.name
+        if role is None or role.password != str(proven):
+            raise await self.refusal(caller, user)
+        return role.name
 
     async def refusal(self, caller: Caller, user: str) -> InvalidPasswordError:
         """The error for a wrong password. It takes a while, and is logged."""

@@ -62,7 +62,7 @@ class SessionPort(Protocol):
     async def roles(self, *, fresh: bool) -> Roles:
         """All roles by name: as this node knows them, or with all acknowledged changes.
 
-        Without a quorum, the second takes a while, and is then the same as the first.
+        Without a quorum, the second waits, or raises a `MyNodeError`.
         """
 
     def connect(self, user: str, *, with_members: bool = False) -> ClientConnection:

@@ -61,7 +61,7 @@ from mynode.session.effects import (
 from mynode.session.lane_api import LaneAnswer, LaneRefusal
 from mynode.session.session import Session
 from mynode.session.transaction_block import view_too_old
-from mynode.sql.syntax.masking import masked
+from mynode.sql.syntax.similar import without_literals
 
 log = structlog.get_logger(__name__)
 
@@ -296,7 +296,7 @@ class SqlSessionActor:
             else:
                 await drive(steps, self._perform if self._timeouts.logged_s == inf else self._perform_timed)
         except Exception as error:
-            log.exception("internal error", sql=masked(request.sql))
+            log.exception("internal error", sql=without_literals(request.sql))
             failure = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
             info, status = ErrorInfo.of(failure), self._session.transaction_status
             await self._connection.put(

@@ -79,11 +79,11 @@ def make_nodes(
         DiskError: the disk failed or is full.
     """
     first, *others = [draft / f"node-{number}" for number in range(1, nodes + 1)]
-    first.mkdir()
+    first.mkdir(mode=0o700)
     write_tree(RealDisk(first), state, version)
     (first / FILE_NAME).rename(first / INSTALL_NAME)
     for other in others:
-        other.mkdir()
+        other.mkdir(mode=0o700)
         shutil.copyfile(first / INSTALL_NAME, other / INSTALL_NAME)
         _sync(other / INSTALL_NAME)
     for number, path in enumerate((first, *others), 1):

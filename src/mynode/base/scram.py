@@ -31,6 +31,8 @@ from mynode.base.errors import ProtocolViolationError
 
 MECHANISM: Final = "SCRAM-SHA-256"
 ITERATIONS: Final = 4_096
+MAX_ITERATIONS: Final = 100_000
+"""Users choose their own verifiers, and other logins wait while a node checks a password."""
 SALT_BYTES: Final = 16
 _KEY: Final = "([A-Za-z0-9+/]{43}=)"
 _VERIFIER: Final = re.compile(rf"SCRAM-SHA-256\$([0-9]{{1,9}}):([A-Za-z0-9+/=]+)\${_KEY}:{_KEY}")

@@ -41,6 +41,7 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
     cluster = parse_target(addresses)
     token = token_for(cluster, token_file)
     draft = path.with_name(f"{path.name}.unfinished")
+    draft.touch(mode=0o600)  # It gets all data, and the verifiers of all passwords.
     with draft.open("ab") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

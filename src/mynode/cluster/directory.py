@@ -139,7 +139,7 @@ def _write_config(
     }
     lines = ["# Written by the launcher at every start.", *(f"{key} = {json.dumps(keys[key])}" for key in keys)]
     try:
-        plan.node_directory(number).mkdir(exist_ok=True)
+        plan.node_directory(number).mkdir(mode=0o700, exist_ok=True)
         plan.config_file(number).write_text("\n".join([*lines, *more, ""]), "utf-8")
     except OSError as error:
         where = plan.node_directory(number)

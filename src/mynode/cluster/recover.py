@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -35,7 +35,7 @@ from mynode.machine.machine import Machine
 from mynode.node.files import NodeFiles, open_files
 from mynode.raft.membership import Membership, decode_membership
 from mynode.rpc.bridge import open_bridge
-from mynode.rpc.operator import ask_status
+from mynode.rpc.operator import STATUS_TIMEOUT_S, ask_status
 from mynode.storage.data_directory import IDENTITY_FILE, read_identity
 
 
@@ -133,7 +133,7 @@ def _check_silence(cluster_id: str, membership: Membership) -> None:
         raise OperationRefusedError("a majority of the cluster's nodes answers, so nothing is lost")
     if answering:
         raise OperationRefusedError(
-            f"node {min(answering)} is running",
+            f"node {min(answering)} is running at {membership.members[min(answering)]}",
             hint="Stop it and give its data directory as well, since its log may be newer.",
         )
 
@@ -145,6 +145,9 @@ async def _answering(cluster_id: str, members: Mapping[NodeId, str]) -> set[Node
         try:
             status = await ask_status(Address.parse(address))
         except MyNodeError:
+            # A node that accepts only TLS does not answer, nor does a paused one. But neither is lost.
+            if await _is_listening(Address.parse(address)):
+                answering.add(node_id)
             return
         if (status.cluster_id, status.node_id) == (cluster_id, node_id):
             answering.add(node_id)
@@ -153,3 +156,10 @@ async def _answering(cluster_id: str, members: Mapping[NodeId, str]) -> set[Node
         for node_id, address in members.items():
             nursery.start_soon(ask, node_id, address)
     return answering
+
+
+async def _is_listening(address: Address) -> bool:
+    with trio.move_on_after(STATUS_TIMEOUT_S), suppress(OSError):
+        async with await trio.open_tcp_stream(address.host, address.port):
+            return True
+    return False

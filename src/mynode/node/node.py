@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import cached_property
 from sys import maxsize
 from typing import Final
@@ -116,8 +116,6 @@ from mynode.storage.pages.format import LogPoint
 
 log = structlog.get_logger(__name__)
 
-FRESH_ROLES_S: Final = 2.0
-"""How long a login waits for a quorum before it uses the roles that this node knows."""
 HAND_OVER_TIMEOUT_S: Final = 1.5
 """How long a stopping leader waits for a new leader."""
 DRAIN_TIMEOUT_S: Final = 5.0
@@ -345,10 +343,7 @@ class Node:
 
     async def _load_roles(self, fresh: bool) -> Roles:
         """See `SessionPort.roles`."""
-        view = await self._access.open_view(0)
-        if fresh:
-            with trio.move_on_after(FRESH_ROLES_S), suppress(MyNodeError):
-                view = await self._access.open_fresh_view()
+        view = await (self._access.open_fresh_view() if fresh else self._access.open_view(0))
         return self._engine.catalog(view).roles
 
     def _make_session(

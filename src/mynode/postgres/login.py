@@ -22,6 +22,7 @@ async def log_in(stream: ByteStream, reader: RequestReader, logins: Logins, call
 
     Raises `InvalidPasswordError`, or `ProtocolViolationError` if the client does not follow the protocol.
     """
+    await logins.catch_up()
     admitted = await logins.admit(caller, user)
     if isinstance(admitted, str):
         return admitted
@@ -35,7 +36,7 @@ async def log_in(stream: ByteStream, reader: RequestReader, logins: Logins, call
     if proof is None:
         raise await logins.refusal(caller, user)
     await stream.send_all(replies.sasl_final(proof))
-    return await logins.name_of(user)
+    return await logins.name_of(caller, user, admitted)
 
 
 async def _answer(stream: ByteStream, reader: RequestReader) -> bytes:

@@ -102,7 +102,6 @@ class Role:
     inherits: bool = True
     creates_roles: bool = False
     creates_databases: bool = False
-    connection_limit: int = -1
     valid_until: str | None = None
     member_of: tuple[Membership, ...] = ()
     defaults: tuple[DefaultGrants, ...] = ()
@@ -131,6 +130,7 @@ _NAMES: Final = ("id", "name")
 def decode_role(record: bytes) -> Role:
     """The role of a record."""
     found = msgpack.unpackb(record, use_list=False)
+    found.pop("connection_limit", None)  # Older versions stored it, but never enforced it.
     found["member_of"] = tuple(Membership(*each) for each in found.get("member_of", ()))
     found["defaults"] = tuple(
         DefaultGrants(kind, schema, tuple(Grant(*grant) for grant in grants))

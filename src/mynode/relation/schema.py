@@ -343,6 +343,7 @@ class UserType(Frozen):
     not_null: bool = False
     default: str | None = None
     checks: tuple[Check, ...] = ()
+    owner: int = SUPERUSER_ID
 
 
 class Schema(Frozen):

@@ -29,6 +29,7 @@ async def user_of_call(stream: Stream[Request, ProtoMessage], logins: Logins) ->
     if connection.login is not None and connection.login[0] == header:
         return connection.login[1]
     name, password = read_credentials(header)
+    await in_trio(logins.catch_up)
     try:
         user = await in_trio(logins.log_in, _caller(stream), name, password)
     except MyNodeError:
@@ -36,6 +37,11 @@ async def user_of_call(stream: Stream[Request, ProtoMessage], logins: Logins) ->
         raise
     connection.login = header, user
     return user
+
+
+async def check_watcher(stream: Stream[Request, ProtoMessage], logins: Logins) -> None:
+    """Raises an error unless the caller is a user. Like all monitoring, this works without a quorum."""
+    await in_trio(logins.log_in, _caller(stream), *read_credentials(_header(stream)))
 
 
 async def check_operator(stream: Stream[Request, ProtoMessage], logins: Logins) -> None:

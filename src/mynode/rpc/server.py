@@ -67,7 +67,7 @@ class GrpcServer:
         self._sql = SqlService(sessions, logins)
         guard = Guard(token, identity, logins)
         raft = RaftService(peers, identity, guard, needs_certificate=certificates is not None)
-        services: list[Servable] = [self._sql, ClusterService(cluster, guard), raft]
+        services: list[Servable] = [self._sql, ClusterService(cluster, guard, logins), raft]
         self._is_running = ServiceStatus()
         self._is_running.set(True)
         register_descriptors()

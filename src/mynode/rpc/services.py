@@ -26,7 +26,7 @@ from mynode.base.limits import MAX_NODE_ID
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.backup import send_backup
 from mynode.rpc.bridge import in_trio
-from mynode.rpc.callers import user_of_call
+from mynode.rpc.callers import check_watcher, user_of_call
 from mynode.rpc.direct import buffer_of
 from mynode.rpc.errors import handler
 from mynode.rpc.execute import execute
@@ -114,7 +114,8 @@ class SqlService:
 class ClusterService:
     """`mynode.v1.ClusterService`. Calls that change something, and backups, are for operators; see `guard`."""
 
-    def __init__(self, cluster: ClusterPort, guard: Guard) -> None:
+    def __init__(self, cluster: ClusterPort, guard: Guard, logins: Logins) -> None:
+        self._logins = logins
         self._cluster = cluster
         self._guard = guard
 
@@ -138,6 +139,7 @@ class ClusterService:
 
     async def _watch(self, stream: Stream[v1.WatchRequest, ProtoMessage]) -> None:
         await first_message(stream)
+        await check_watcher(stream, self._logins)
         await in_trio(send_reports, stream, self._cluster)
 
     async def _list_members(self, stream: Stream[v1.ListMembersRequest, ProtoMessage]) -> None:

@@ -84,7 +84,8 @@ class Autocommit:
         view = yield from open_view(OpenFreshView())
         now = self._runner.now()
         if (when := as_of(parsed)) is not None:
-            view = view_as_of(view, when, now)
+            newest, view = view, view_as_of(view, when, now)
+            self._runner.check_past(request, parsed, view, newest)
         yield from self._runner.stream(request, parsed, self._runner.transaction(view, record_reads=False), now)
 
     def write(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:

@@ -72,7 +72,7 @@ from mynode.session.steps import Steps, WriteResult, encode_result, go_first, op
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.masking import masked
+from mynode.sql.syntax.similar import without_literals
 
 log = structlog.get_logger(__name__)
 
@@ -297,7 +297,7 @@ class Lane:
         except SqlError as error:
             return error
         except Exception:  # One statement's fault is not the others': its session meets it too, and answers for it.
-            log.exception("internal error in the lane", sql=masked(request.sql))
+            log.exception("internal error in the lane", sql=without_literals(request.sql))
             return None
         finally:
             self._last_turn = None

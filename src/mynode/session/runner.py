@@ -22,6 +22,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.counters import Numbers, NumbersNeeded
 from mynode.relation.databases import find_database
+from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
 from mynode.session.api import ColumnInfo, Completion, ErrorInfo, Row, StatementReply, StatementRequest
 from mynode.session.as_of import view_again
@@ -36,6 +37,7 @@ from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock
+from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.syntax import ast
@@ -96,7 +98,18 @@ class Runner:
     def check_deferred(self, block: TransactionBlock) -> Steps[None]:
         """Check the deferred foreign keys before COMMIT. Raises `ForeignKeyViolationError`."""
         if block.deferral.has_notes:
-            self._engine.check_deferred((yield from self.opened(block)), block.deferral)
+            transaction = yield from self.opened(block)
+            try:
+                self._engine.check_deferred(transaction, block.deferral)
+            except SqlError as error:
+                hide_unreadable_rows(error, self._engine.catalog(transaction))
+                raise
+
+    def check_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> None:
+        """A query of the past needs its privileges both then and now. Raises `InsufficientPrivilegeError`."""
+        if identity() is not FIRST_IDENTITY:
+            prepared = self._engine.prepare(parsed, self.transaction(past), request.parameters, request.parameter_types)
+            prepared.needs.check_still(self._engine.catalog(self.transaction(newest)))
 
     def before_commit(self, transaction: Transaction) -> None:
         """Carry out the ON COMMIT of the session's temporary tables. The transaction is proposed next."""
@@ -244,6 +257,8 @@ class Runner:
 
     def explained(self, text: str, view: ReadView) -> list[str]:
         """The lines of EXPLAIN for a statement whose parameters are not known. Raises an `SqlError`."""
+        if not isinstance(self._engine.parse(text).ast, ast.DataStatement):  # `ANALYZE SELECT …` must not run here.
+            return []
         transaction = self.transaction(view, record_reads=False)
         parsed = self._engine.parse(f"EXPLAIN {text}")
         types, _ = self._engine.describe(parsed, transaction, ())

@@ -69,21 +69,21 @@ class Standings:
         self._all.add(standing)
         return standing
 
-    def cancel(self, number: int, by: Identity) -> bool:
+    def cancel(self, number: int, only: str | None) -> bool:
         """Cancel the statement that a session runs. Returns whether there is such a session.
 
-        Raises `InsufficientPrivilegeError` if it is another user's.
+        Raises `InsufficientPrivilegeError` if it is not a session of the user `only`. None allows all users.
         """
         found = next((standing for standing in self._all if standing.number == number), None)
         if found is None:
             return False
-        if not _may_see(by, found):
+        if only not in (None, found.user):
             raise InsufficientPrivilegeError("permission denied to cancel query of another user")
         found.activity.cancel()
         return True
 
-    def live_rows(self, name: str, by: Identity, now: datetime) -> tuple[str, list[Row]]:
-        """The columns and rows of `pg_stat_activity` or `pg_stat_statements`."""
+    def live_rows(self, name: str, only: str | None, now: datetime) -> tuple[str, list[Row]]:
+        """The columns and rows of `pg_stat_activity` or `pg_stat_statements`. `only` is as for `cancel`."""
         if name == STATEMENTS_TABLE:
             return "query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
                 (
@@ -94,7 +94,7 @@ class Standings:
                 if each.calls
             ]
         return "datname pid usename application_name query_start state query backend_type", [
-            standing.activity_row(now, is_visible=_may_see(by, standing))
+            standing.activity_row(now, is_visible=only in (None, standing.user))
             for standing in sorted(self._all, key=lambda standing: standing.number)
         ]
 
@@ -112,10 +112,6 @@ class Standings:
         """
         prepared_bytes = sum([other.state.prepared_bytes for other in self._all if other is not standing])
         return prepared_bytes + state.prepared_bytes <= MAX_NODE_PREPARED_BYTES
-
-
-def _may_see(by: Identity, other: Standing) -> bool:
-    return by.user in (SUPERUSER, other.identity.user)
 
 
 @dataclass(slots=True)
@@ -286,6 +282,11 @@ class Standing:
         """See `Settings.identity`."""
         return self._login if self.state is EMPTY_STATE else self.state.settings.identity(self._login)
 
+    @property
+    def user(self) -> str:
+        """Who has logged in. Unlike `identity`, no setting can change this."""
+        return self._login.login
+
     def identity_with(self, settings: Settings) -> Identity:
         """What `identity` would be with these settings."""
         return settings.identity(self._login)
@@ -339,13 +340,13 @@ class Standing:
         """See `Settings.listed`."""
         return self.state.settings.listed()
 
-    def cancel(self, number: int) -> bool:
+    def cancel(self, number: int, *, is_operator: bool) -> bool:
         """See `Standings.cancel`."""
-        return self._others.cancel(number, self.identity)
+        return self._others.cancel(number, None if is_operator else self.user)
 
-    def live_rows(self, name: str, now: datetime) -> tuple[str, list[Row]]:
+    def live_rows(self, name: str, now: datetime, *, is_operator: bool) -> tuple[str, list[Row]]:
         """See `Standings.live_rows`."""
-        return self._others.live_rows(name, self.identity, now)
+        return self._others.live_rows(name, None if is_operator else self.user, now)
 
     def activity_row(self, now: datetime, *, is_visible: bool) -> Row:
         """The session's row in `pg_stat_activity`."""
@@ -357,7 +358,7 @@ class Standing:
                 TransactionStatus.FAILED: "idle in transaction (aborted)",
             }[self.transaction_status]
         return (
-            *(self.database, self.number, self.identity.user, self.get("application_name")),
+            *(self.database, self.number, self.user, self.get("application_name")),
             now - timedelta(seconds=activity.elapsed_s()) if activity.sql else None,
             state,
             self._others.statistics.counts_of(activity.sql).text if is_visible else "<insufficient privilege>",

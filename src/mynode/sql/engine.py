@@ -69,7 +69,7 @@ from mynode.sql.execution.build import Builder
 from mynode.sql.execution.context import Execute, Execution
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
-from mynode.sql.execution.prepared import called_with, declared_types
+from mynode.sql.execution.prepared import called_with, declared_types, discreetly
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.rewriting import Rule
@@ -569,7 +569,7 @@ class PreparedStatement:
         """Like `run`, in a transaction in which it has already run, and which has not changed the catalog since."""
         context.load_catalog = self._load_catalog
         context.parameters = self._convert(context.parameters)
-        return self._execute(context)
+        return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)
 
     def run_for_all(
         self, rows: Sequence[Row], prepared: Callable[[Row], PreparedStatement], context: ExecutionContext

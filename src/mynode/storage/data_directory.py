@@ -122,7 +122,7 @@ def _make_durable_directory(path: Path) -> None:
     if path.is_dir():
         return
     _make_durable_directory(path.parent)
-    path.mkdir(exist_ok=True)
+    path.mkdir(mode=0o700, exist_ok=True)
     parent_fd = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(parent_fd)

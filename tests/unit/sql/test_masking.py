@@ -4,25 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.sql.syntax.masking import masked
+from mynode.sql.syntax.similar import without_literals
 
 
 @pytest.mark.parametrize(
     ("sql", "shown"),
     [
-        ("CREATE USER ada PASSWORD 'secret'", "CREATE USER ada PASSWORD ?"),
-        ("SELECT a, E'secret', $$secret$$, 5.5 -- secret", "SELECT a , ? , ? , ?"),
-        ("ALTER USER ada PASSWORD 'secret", "ALTER USER ada PASSWORD …"),
-        ("SELECT 1 /* secret", "…"),
+        ("CREATE USER ada PASSWORD 'secret'", "CREATE USER ada PASSWORD …"),
+        ('ALTER ROLE ada PASSWORD "secret"', "ALTER ROLE ada PASSWORD …"),
+        ("SELECT password, E'secret', $$secret$$, U&'secret', 5.5 -- secret", "SELECT password, $1, $2, $3, $4"),
+        ("ALTER USER ada PASSWORD 'secret", "ALTER"),
+        ("SELECT 1 /* secret", "SELECT"),
         ("", ""),
     ],
 )
 def test_literals_are_left_out(sql: str, shown: str) -> None:
-    assert masked(sql) == shown
-
-
-@pytest.mark.parametrize("length", range(150, 200))
-def test_a_long_statement_is_cut_without_showing_a_part_of_a_literal(length: int) -> None:
-    sql = f"SELECT {'a' * (length - 10)}, E'secret', $tag$secret$tag$, 1234567, U&'secret', 'secret' 'secret'"
-    assert "secret" not in masked(sql)
-    assert "12" not in masked(sql)
+    assert without_literals(sql) == shown

@@ -86,7 +86,7 @@ class TableNames:
         inner._bound = {use.written: use for use in view.uses}
         return inner
 
-    def need(self, privilege: str, on: Object) -> None:
+    def need(self, privilege: str, on: Object | UserType) -> None:
         """Note that the statement needs a privilege on an object, and may use its schema."""
         self.needs[id(on), privilege, self._reader] = Need(on, privilege, self._reader)
         if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:

@@ -9,37 +9,48 @@ A query in a view needs the privileges of the view's owner, not of its user.
 from __future__ import annotations
 
 from collections import abc
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, TypeAlias
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectError
+from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError, UndefinedObjectError
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
     EVERYBODY,
     FIRST_IDENTITY,
+    INSERT,
     OPERATOR,
     OWNERSHIP,
+    SELECT,
     SUPERUSER,
+    USAGE,
     Identity,
     Role,
     identity,
     reached,
     role_with,
+    with_grant,
 )
-from mynode.relation.schema import Database, Schema, Sequence, Table, View
+from mynode.relation.schema import Database, Schema, Sequence, Table, UserType, View
 from mynode.sql.syntax import ast
 
 Object: TypeAlias = Table | View | Sequence | Schema | Database
 _CURRENT: Final = frozenset({"current_user", "current_role"})
-KINDS: Final = {Table: "table", View: "view", Sequence: "sequence", Schema: "schema", Database: "database"}
+KINDS: Final = {
+    Table: "table",
+    View: "view",
+    Sequence: "sequence",
+    Schema: "schema",
+    Database: "database",
+    UserType: "type",
+}
 
 
 class Need(NamedTuple):
     """A privilege on an object. `reader` is the id of the role that needs it, if that is not the current one."""
 
-    object: Object
+    object: Object | UserType
     privilege: str
     reader: int | None = None
 
@@ -73,6 +84,40 @@ class Needs:
                 raise denied(need.object, need.privilege)
         self.met_by.add(identity())
 
+    def check_still(self, newest: Catalog) -> None:
+        """Like `check`, for a query of the past: whoever has lost a privilege cannot read old rows either."""
+        objects = {_lasting_name(on): on for on in objects_in(newest)}
+
+        def as_it_is(old: Object | UserType) -> Object | UserType:
+            if isinstance(old, UserType):
+                return old
+            found = objects.get(_lasting_name(old))
+            return access_of(found, newest) if isinstance(found, Sequence) else found or replace(old, grants=())
+
+        Needs([need._replace(object=as_it_is(need.object)) for need in self.all]).check(newest)
+
+
+def _lasting_name(on: Object) -> tuple[type, object]:
+    return type(on), (on.key, on.owner) if isinstance(on, View) else on.id
+
+
+def objects_in(catalog: Catalog) -> abc.Iterator[Object]:
+    """Everything that has privileges: the database, and its schemas, tables, views and sequences."""
+    yield catalog.here
+    yield from catalog.schemas.values()
+    yield from catalog.relations()
+
+
+def hide_unreadable_rows(error: SqlError, catalog: Catalog) -> None:
+    """The detail of a violated constraint quotes a row. Remove it unless the current role may read such rows."""
+    if error.subject is None or identity() is FIRST_IDENTITY:
+        return
+    tables = [table for table in catalog.tables.values() if table.name == error.subject.table]
+    keys = [key for table in tables for key in table.foreign_keys if key.name == error.subject.constraint]
+    tables += [catalog.tables[key.table] for key in keys]
+    if not all(has_privilege(catalog, current_role(catalog), table, SELECT) for table in tables):
+        error.detail = None
+
 
 def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
     """The role whose privileges count for the current identity, or for `who`.
@@ -80,6 +125,8 @@ def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
     Raises `UndefinedObjectError` if it was dropped, or `InsufficientPrivilegeError` if the user may not be this role.
     """
     login, user, name = who or identity()
+    if login not in catalog.roles:  # Not `find_role`: a dropped user `postgres` must not become the superuser.
+        raise UndefinedObjectError(f'role "{login}" does not exist')
     found = find_role(catalog, name)
     if user != login and not find_role(catalog, login).is_superuser:
         raise InsufficientPrivilegeError(f'permission denied to set session authorization "{user}"')
@@ -114,25 +161,35 @@ def require_operator(catalog: Catalog, what: str) -> None:
         raise InsufficientPrivilegeError(f"permission denied to {what}", hint=f"This needs the role {OPERATOR}.")
 
 
-def has_privilege(catalog: Catalog, role: Role, on: Object, privilege: str, *, may_pass_on: bool = False) -> bool:
+def has_privilege(
+    catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
+) -> bool:
     """Whether the role has a privilege on an object, or even may give it to others."""
     if role.is_superuser:
         return True
     ids = _reached(catalog, role)
     if on.owner in ids:
         return True
+    if privilege == OWNERSHIP or isinstance(on, UserType):
+        return False
     wanted = privilege + "*" * may_pass_on
-    return privilege != OWNERSHIP and any(
-        wanted in grant.privileges for grant in on.grants if grant.role in ids or grant.role == EVERYBODY
-    )
+    return any(wanted in grant.privileges for grant in on.grants if grant.role in ids or grant.role == EVERYBODY)
 
 
-def access_of(sequence: Sequence, catalog: Catalog) -> Table | Sequence:
-    """The object whose owner and privileges count for a sequence: the table to which it belongs, or itself."""
-    return sequence if sequence.belongs_to is None else catalog.tables[sequence.belongs_to[0]]
+def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:
+    """The sequence with the owner and privileges that count.
+
+    If it belongs to a table, it has the table's owner. INSERT there includes USAGE here, and SELECT includes SELECT.
+    """
+    if sequence.belongs_to is None:
+        return sequence
+    table, grants = catalog.tables[sequence.belongs_to[0]], sequence.grants
+    for role, there in table.grants:
+        grants = with_grant(grants, role, USAGE * (INSERT in there) + SELECT * (SELECT in there), may_pass_on=False)
+    return replace(sequence, owner=table.owner, grants=grants)
 
 
-def denied(on: Object, privilege: str) -> InsufficientPrivilegeError:
+def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
     """The error for a missing privilege."""
     start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
     return InsufficientPrivilegeError(f"{start} {KINDS[type(on)]} {on.name}")

@@ -8,14 +8,12 @@ from mynode.base.sql_errors import InvalidCatalogNameError, InvalidParameterValu
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.roles import PRIVILEGES, Role, role_with
-from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table
+from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence
 from mynode.sql.binding.privileges import Object, access_of, current_role, find_role, has_privilege, is_member
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
 from mynode.sql.catalog.system_tables import SystemTable
 
 _LETTERS: Final = {name: letter for letter, name in PRIVILEGES.items()} | {"TEMP": "T"}
-_OF_SEQUENCES: Final = {"USAGE": "a", "SELECT": "r", "UPDATE": "w"}
-"""Of sequences that belong to tables. Whoever may insert rows there may draw numbers."""
 _OF_ROLES: Final = ("MEMBER", "USAGE", "SET")
 _OPTIONS: Final = (" WITH GRANT OPTION", " WITH ADMIN OPTION")
 
@@ -40,14 +38,12 @@ def has_any_privilege(
     on = _object(objects, kind, named)
     if on is None or isinstance(on, SystemTable):
         return None if on is None else all(name == "SELECT" for name, _ in wanted) or role.is_superuser
-    letters = _LETTERS
     if isinstance(on, Sequence):
         on = access_of(on, catalog)
-        letters = _OF_SEQUENCES if isinstance(on, Table) else _LETTERS
     for name, _ in wanted:
-        if name not in letters:
+        if name not in _LETTERS:
             raise _unknown(name)
-    return any(has_privilege(catalog, role, on, letters[name], may_pass_on=option) for name, option in wanted)
+    return any(has_privilege(catalog, role, on, _LETTERS[name], may_pass_on=option) for name, option in wanted)
 
 
 def _without_option(text: str) -> tuple[str, bool]:

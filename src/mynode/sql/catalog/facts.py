@@ -109,12 +109,13 @@ class CatalogFacts:
         owned = [one for one in self._objects.catalog.sequences.values() if one.belongs_to == owner]
         return f"{quoted(owned[0].schema)}.{quoted(owned[0].name)}" if owned else None
 
-    def sequence(self, oid: int) -> tuple[Sequence, list[Table]] | None:
-        """The role must be allowed to use the sequence. Raises `InsufficientPrivilegeError`."""
+    def sequence(self, oid: int, privileges: str) -> tuple[Sequence, list[Table]] | None:
         relation = self._objects.relations.get(oid)
         if relation is None or not isinstance(relation.of, Sequence):
             return None
-        if not self.has_privilege("sequence", None, oid, "USAGE"):
+        if not self.has_privilege("schema", None, relation.of.schema, "USAGE"):
+            raise InsufficientPrivilegeError(f"permission denied for schema {relation.of.schema}")
+        if not self.has_privilege("sequence", None, oid, privileges):
             raise InsufficientPrivilegeError(f"permission denied for sequence {relation.name}")
         return relation.of, self._objects.catalog.users(relation.of)
 

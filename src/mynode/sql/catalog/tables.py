@@ -75,7 +75,7 @@ def system_rows_with(name: str, place: int, value: Value, objects: CatalogObject
     return objects.kept((name, place), by_value).get(value, ())
 
 
-def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
+def live_rows(name: str, settings: SessionSettings | None, now: datetime, *, is_operator: bool) -> list[Row]:
     """The rows of one of the `LIVE_TABLES`."""
     if settings is None:
         return []
@@ -84,7 +84,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> lis
         columns = "name setting short_desc context"
         rows = [(*setting, "user" if can_be_set else "internal") for *setting, can_be_set in settings.listed()]
     else:
-        columns, rows = settings.live_rows(name, now)
+        columns, rows = settings.live_rows(name, now, is_operator=is_operator)
     return list(_completed(system_tables()[name], columns, rows))
 
 

@@ -35,9 +35,18 @@ from mynode.relation.roles import (
 )
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.privileges import Object, current_role, denied, has_privilege, is_member, role_named
+from mynode.sql.binding.privileges import (
+    Object,
+    access_of,
+    current_role,
+    denied,
+    has_privilege,
+    is_member,
+    objects_in,
+    role_named,
+)
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
-from mynode.sql.execution.role_changes import change_role, objects_in
+from mynode.sql.execution.role_changes import change_role
 from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
 
@@ -85,10 +94,7 @@ class _AccessChange:
             case ast.ChangeOwned(roles, owner) if owner is not None:
                 old = {self._member(name).id for name in roles}
                 new = self._member(owner)
-                for on in list(objects_in(self._catalog)):
-                    pause_if_due()
-                    if on.owner in old:
-                        self._put(replace(on, owner=new.id))
+                self._reassign(old, new.id)
                 return Completion("REASSIGN OWNED", -1)
         raise AssertionError(f"not a change of access: {statement}")
 
@@ -99,7 +105,7 @@ class _AccessChange:
         for on in self._objects(statement.objects):
             pause_if_due()
             for letter in self._letters(statement):
-                if not has_privilege(self._catalog, self._me, on, letter, may_pass_on=True):
+                if not self._may(on, letter):
                     raise denied(on, letter)
             self._put(replace(on, grants=change(on.grants)))
 
@@ -152,7 +158,7 @@ class _AccessChange:
 
     def _give(self, on: Object, owner: Role) -> None:
         """OWNER TO. The new owner must be able to create such an object, as in PostgreSQL."""
-        if not has_privilege(self._catalog, self._me, on, OWNERSHIP):
+        if not self._may(on, OWNERSHIP):
             raise denied(on, OWNERSHIP)
         if not is_member(self._catalog, self._me, owner, by_set_role=True):
             raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
@@ -160,6 +166,21 @@ class _AccessChange:
         if not (self._me.is_superuser or has_privilege(self._catalog, owner, where, CREATE)):
             raise denied(where, CREATE)
         self._put(replace(on, owner=owner.id))
+
+    def _reassign(self, old: set[int], new: int) -> None:
+        for on in list(objects_in(self._catalog)):
+            pause_if_due()
+            changed = replace(on, owner=new) if on.owner in old else on
+            if isinstance(changed, Schema):
+                types = tuple(replace(one, owner=new) if one.owner in old else one for one in changed.types)
+                changed = replace(changed, types=types)
+            if changed != on:
+                self._put(changed)
+
+    def _may(self, on: Object, privilege: str) -> bool:
+        """Whether the current role may give this privilege to others."""
+        counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
+        return has_privilege(self._catalog, self._me, counted, privilege, may_pass_on=True)
 
     def _member(self, name: ast.Identifier) -> Role:
         """A role whose objects the current one may change. Raises `InsufficientPrivilegeError`."""
@@ -186,14 +207,14 @@ class _AccessChange:
     # --- objects ------------------------------------------------------------------------------------------------------
 
     def _objects(self, named: ast.GrantedObjects) -> Iterator[Object]:
-        """The objects that a statement names, but for sequences that belong to tables: there, the tables count."""
+        """The objects that a statement names."""
         if named.names is None:
             schemas = {self._schema(schema.name, schema.position).name for schema in named.schemas}
             if named.kind == "TABLE":
                 yield from [on for on in self._catalog.relations() if on.schema in schemas and type(on) is not Sequence]
             if named.kind == "SEQUENCE":
                 sequences = self._catalog.sequences.values()
-                yield from [on for on in sequences if on.schema in schemas and on.belongs_to is None]
+                yield from [on for on in sequences if on.schema in schemas]
             return
         for name in dict.fromkeys(named.names):
             match named.kind:
@@ -203,8 +224,7 @@ class _AccessChange:
                     sequence = self._names.sequence(name)
                     if sequence is None:
                         raise UndefinedTableError(f'relation "{name}" does not exist', position=name.position)
-                    if sequence.belongs_to is None:
-                        yield sequence
+                    yield sequence
                 case "SCHEMA":
                     yield self._schema(name.name, name.position)
                 case "DATABASE":
@@ -224,5 +244,5 @@ class _AccessChange:
 
     def _put(self, on: Object) -> None:
         put_object(self._transaction, on)
-        if isinstance(on, Schema):
+        if isinstance(on, Schema | Sequence):
             mark_access_changed(self._transaction)

@@ -9,6 +9,7 @@ from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql.catalog.tables import LIVE_TABLES, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf, in_batches
+from mynode.sql.functions.system import is_operator
 from mynode.values.types import Row, Value
 
 
@@ -20,8 +21,12 @@ def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
 def catalog_rows(name: str) -> Batches:
     """All rows of a system table."""
     if name in LIVE_TABLES:
-        return lambda context: in_batches(live_rows(name, context.settings, context.now))
+        return lambda context: in_batches(_live_rows(name, context))
     return lambda context: in_batches(system_rows(name, context.objects()))
+
+
+def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
+    return live_rows(name, context.settings, context.now, is_operator=is_operator(context))
 
 
 def catalog_rows_with(name: str, place: int, value: Callable[[ExecutionContext], Row]) -> Batches:
@@ -30,7 +35,7 @@ def catalog_rows_with(name: str, place: int, value: Callable[[ExecutionContext],
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         (wanted,) = value(context)
         if name in LIVE_TABLES:
-            return in_batches([row for row in live_rows(name, context.settings, context.now) if row[place] == wanted])
+            return in_batches([row for row in _live_rows(name, context) if row[place] == wanted])
         return in_batches(system_rows_with(name, place, wanted, context.objects()))
 
     return run

@@ -14,19 +14,20 @@ from dataclasses import replace
 from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due
-from mynode.base.scram import SALT_BYTES, Verifier
+from mynode.base.scram import MAX_ITERATIONS, SALT_BYTES, Verifier
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
     InsufficientPrivilegeError,
     InvalidGrantError,
+    InvalidParameterValueError,
     ObjectInUseError,
     ReservedNameError,
 )
 from mynode.relation.catalog import Catalog, drop_role, new_role_id, put_role
 from mynode.relation.roles import ALWAYS, SUPERUSER_ID, Membership, Role, identity, reached
 from mynode.sql.binding.names import quoted
-from mynode.sql.binding.privileges import KINDS, Object, current_role, role_named
+from mynode.sql.binding.privileges import KINDS, current_role, objects_in, role_named
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.syntax import ast
@@ -172,6 +173,8 @@ class _RoleChange:
         if not password:
             return None
         verifier = Verifier.parse(password) or Verifier.of(password, self._context.random.randbytes(SALT_BYTES))
+        if not 1 <= verifier.iterations <= MAX_ITERATIONS:
+            raise InvalidParameterValueError(f"a SCRAM verifier must have 1 to {MAX_ITERATIONS} iterations")
         return str(verifier)
 
     def _add(self, member: Role, above: Iterable[Role], *, is_admin: bool, by_creator: bool = False) -> None:
@@ -229,13 +232,6 @@ class _RoleChange:
 _MOST_SHOWN: Final = 20
 
 
-def objects_in(catalog: Catalog) -> Iterator[Object]:
-    """Everything that has an owner: the database, its schemas, tables and views."""
-    yield catalog.here
-    yield from catalog.schemas.values()
-    yield from catalog.relations()
-
-
 def _uses(catalog: Catalog, role: Role) -> Iterator[str]:
     for on in objects_in(catalog):
         pause_if_due()
@@ -244,3 +240,5 @@ def _uses(catalog: Catalog, role: Role) -> Iterator[str]:
             yield f"owner of {name}"
         if any(grant.role == role.id for grant in on.grants):
             yield f"privileges for {name}"
+    for schema in catalog.schemas.values():
+        yield from (f"owner of type {type_.name}" for type_ in schema.types if type_.owner == role.id)

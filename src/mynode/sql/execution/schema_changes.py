@@ -36,6 +36,7 @@ from mynode.relation.index_build import drop_index
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Sequence, View
 from mynode.sql import plan
+from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.plan.result import Completion
@@ -183,6 +184,8 @@ def change_types(node: plan.ChangeTypes) -> Execute:
             types = tuple(
                 replace(one, type=with_oids(transaction, one.type)) if not one.type.oid else one for one in schema.types
             )
+            if node.tag.startswith("CREATE"):
+                types = (*types[:-1], replace(types[-1], owner=current_role(context.catalog()).id))
             put_schema(transaction, replace(schema, types=types))
         for relation in node.relations:
             put_object(transaction, relation)

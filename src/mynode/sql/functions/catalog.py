@@ -63,8 +63,8 @@ class CatalogFacts(Protocol):
     def sequence_of(self, table: str, column: str) -> str | None:
         """The name of the sequence that a column owns. Raises `UndefinedTableError` or `UndefinedColumnError`."""
 
-    def sequence(self, oid: int) -> tuple[Sequence, list[Table]] | None:
-        """The sequence, and the tables that take numbers from it."""
+    def sequence(self, oid: int, privileges: str) -> tuple[Sequence, list[Table]] | None:
+        """The sequence, and the tables that take numbers from it. The role needs one of the privileges on it."""
 
     def role_name(self, oid: int) -> str:
         """The name of a role."""

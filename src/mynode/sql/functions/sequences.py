@@ -47,7 +47,7 @@ def next_number(column: Column) -> Function:
 
 def _next_value(context: _Context, of: int | str) -> int:
     _refuse_read_only(context, "nextval")
-    return context.numbers.next(current_sequence(context.transaction, _found(context, of)[0]))
+    return context.numbers.next(current_sequence(context.transaction, _found(context, of, "USAGE, UPDATE")[0]))
 
 
 def _current_value(context: _Context, of: int | str) -> int:
@@ -70,7 +70,7 @@ def _last_value(context: _Context) -> int:
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:
     """The next number is the one after `value`, or `value` itself if not `is_called`."""
     _refuse_read_only(context, "setval")
-    found, users = _found(context, of)
+    found, users = _found(context, of, "UPDATE")
     sequence = current_sequence(context.transaction, found)
     if not sequence.minimum <= value <= sequence.maximum:
         bounds = f"({sequence.minimum}..{sequence.maximum})"
@@ -87,10 +87,10 @@ def _refuse_read_only(context: _Context, function: str) -> None:
         raise ReadOnlyTransactionError(f"cannot execute {function}() in a read-only transaction")
 
 
-def _found(context: _Context, of: int | str) -> tuple[Sequence, list[Table]]:
+def _found(context: _Context, of: int | str, privileges: str = "USAGE, SELECT") -> tuple[Sequence, list[Table]]:
     """The sequence, and the tables that take numbers from it."""
     oid = relation_named(context, of) if isinstance(of, str) else of
-    found = context.facts().sequence(oid)
+    found = context.facts().sequence(oid, privileges)
     if found is None:
         raise WrongObjectTypeError(f'"{of}" is not a sequence')
     return found

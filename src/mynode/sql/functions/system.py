@@ -12,7 +12,8 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
 from mynode.base.versions import SERVER_VERSION
 from mynode.relation.catalog import FIRST_NAME
-from mynode.relation.roles import identity
+from mynode.relation.roles import OPERATOR, identity
+from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
 from mynode.values.time_zones import to_local
 from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
@@ -30,14 +31,14 @@ class SessionSettings(Protocol):
     def listed(self) -> Sequence[tuple[str, str, str, bool]]:
         """All of them: name, value, description, and whether they can be set."""
 
-    def live_rows(self, name: str, now: datetime) -> tuple[str, list[Row]]:
+    def live_rows(self, name: str, now: datetime, *, is_operator: bool) -> tuple[str, list[Row]]:
         """The names of the columns, and the rows, of a system table about the running node."""
 
-    def cancel(self, number: int) -> bool:
+    def cancel(self, number: int, *, is_operator: bool) -> bool:
         """Cancel the statement of another session of the node. Returns whether there is such a session."""
 
 
-class _Context(Protocol):
+class _Context(CatalogContext, Protocol):
     settings: SessionSettings | None
     random: Random
     now: datetime
@@ -110,7 +111,12 @@ def _set_config(context: _Context, name: str, text: str, is_local: bool) -> str:
 
 
 def _cancel(context: _Context, number: int) -> bool:
-    return _settings(context).cancel(number)
+    return _settings(context).cancel(number, is_operator=is_operator(context))
+
+
+def is_operator(context: CatalogContext) -> bool:
+    """Whether the current role may see and cancel the statements of all users."""
+    return bool(context.facts().has_privilege("role", None, OPERATOR, "USAGE"))
 
 
 IS_FREE: Final = Function(

@@ -94,9 +94,10 @@ class ChangePlanner:
     def _insert(self, statement: ast.Insert) -> plan.Insert:
         table = self._tables.find(statement.table.table)
         self._tables.need(INSERT, table)
-        if statement.on_conflict is not None and statement.on_conflict.update is not None:
+        clause = statement.on_conflict
+        if clause is not None and clause.update is not None:
             self._tables.need(UPDATE, table)
-        if statement.on_conflict is not None or statement.returning:
+        if statement.returning or (clause is not None and (clause.columns or clause.constraint)):
             self._tables.need(SELECT, table)
         name = statement.table.alias or table.name
         columns = self._ids.of_table(table, name)
@@ -327,7 +328,7 @@ class ChangePlanner:
 def _reads_columns(statement: ast.Update | ast.Delete) -> bool:
     """Whether an UPDATE computes new values from columns."""
     assigned = statement.assignments if isinstance(statement, ast.Update) else ()
-    return any(isinstance(node, ast.ColumnReference) for node in ast.walk(assigned))
+    return any(isinstance(node, ast.ColumnReference | ast.WholeRow | ast.Star) for node in ast.walk(assigned))
 
 
 def _target_columns(table: Table, names: tuple[ast.Identifier, ...] | None) -> tuple[int, ...]:

@@ -9,8 +9,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedTableError
+from mynode.relation.roles import UPDATE
 from mynode.sql import plan
+from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope
+from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.functions.system import IS_FREE
 from mynode.sql.plan.expressions import Call, ColumnValue, PlanColumn
 from mynode.sql.plan.result import ROW_KEY
@@ -49,9 +52,9 @@ def refuse_functions(query: ast.Query, kind: str) -> None:
         raise FeatureNotSupportedError(f"{_WITHOUT_ROWS} {kind} functions", position=query.locking[0].position)
 
 
-def locked_keys(query: ast.Query, scope: Scope) -> Sequence[PlanColumn]:
+def locked_keys(query: ast.Query, scope: Scope, tables: TableNames) -> Sequence[PlanColumn]:
     """The columns with the keys of the tables to lock. Raises `UndefinedTableError` or `FeatureNotSupportedError`."""
-    keys: dict[PlanColumn, None] = {}
+    keys: dict[PlanColumn, int] = {}
     for clause in query.locking:
         for name in clause.tables:
             source = next((source for source in scope.sources if source.name == name.name), None)
@@ -63,9 +66,12 @@ def locked_keys(query: ast.Query, scope: Scope) -> Sequence[PlanColumn]:
                 raise FeatureNotSupportedError(
                     "FOR UPDATE is for tables, and not for the nullable side of an outer join", position=name.position
                 )
-            keys[source.row_key] = None
+            keys[source.row_key] = source.oid
         if not clause.tables:
-            keys.update((source.row_key, None) for source in scope.sources if source.row_key is not None)
+            keys.update((source.row_key, source.oid) for source in scope.sources if source.row_key is not None)
+    for table in tables.used.values():
+        if FIRST_ID + table.id in keys.values():
+            tables.need(UPDATE, table)  # Otherwise a reader could keep writers waiting.
     return tuple(keys)
 
 

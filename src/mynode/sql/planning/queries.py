@@ -236,7 +236,7 @@ class QueryPlanner:
     def _select(self, select: ast.Select, query: ast.Query) -> plan.QueryNode:
         rows = self.rows(select.sources, gives_keys=query.gives_keys)
         node, scope = rows.node, rows.scope
-        locked = locked_keys(query, scope) if query.gives_keys else ()
+        locked = locked_keys(query, scope, self._tables) if query.gives_keys else ()
         node = free_rows(node, locked)
         if select.where is not None:
             binder = self.binder(scope, "WHERE")

@@ -18,7 +18,7 @@ from mynode.base.sql_errors import (
 from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog, with_sequence
 from mynode.relation.names import RelationKey, relation_key
-from mynode.relation.roles import OWNERSHIP
+from mynode.relation.roles import OWNERSHIP, USAGE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column, resolve_type, shown
@@ -119,6 +119,7 @@ def _owned(sequence: relation.Sequence, options: ast.SequenceOptions, tables: Ta
     if owner is None or column is None:
         return replace(sequence, belongs_to=None)
     table = tables.find(owner)
+    tables.need(OWNERSHIP, table)
     if table.schema != sequence.schema:
         raise OperationRefusedError("sequence must be in same schema as table it is linked to", position=owner.position)
     position = find_column(table, column.name, column.position)
@@ -142,7 +143,7 @@ def alter_sequence(
             _refuse_identity_owner(sequence, tables.catalog)
         return changed_sequence(sequence, change, tables, "ALTER SEQUENCE")
     if isinstance(change, ast.SetSchema):
-        tables.check_schema(ast.TableName(change.schema.name, sequence.name, change.schema.position))
+        tables.schema_for(ast.TableName(change.schema.name, sequence.name, change.schema.position))
         if sequence.belongs_to is not None:
             owner = shown(sequence.belongs_to[0])
             raise FeatureNotSupportedError(
@@ -309,6 +310,7 @@ def with_default(column: Column, default: ast.StoredExpression, tables: TableNam
     if name is None or column.type not in INTEGERS:
         return replace(column, default=default.text, identity=None, sequence=None)
     sequence = find_sequence(name, tables)
+    tables.need(USAGE, access_of(sequence, tables.catalog))
     return replace(column, default=None, identity=Identity.SERIAL, sequence=sequence.copy)
 
 

@@ -13,7 +13,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import OWNERSHIP
+from mynode.relation.roles import OWNERSHIP, USAGE
 from mynode.relation.schema import Check, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, resolve_column_type, shown, user_type
@@ -94,11 +94,12 @@ def _type_name(name: ast.TableName) -> ast.TypeName:
 
 
 def _find(name: ast.TableName, tables: TableNames) -> tuple[Schema, UserType]:
-    """The type with this name, and its schema. Only the owner of the schema may change it."""
+    """The type with this name, and its schema. Only its owner may change it."""
     found = user_type(_type_name(name))
     for schema in tables.catalog.schemas.values():
         if found is not None and any(one is found for one in schema.types):
-            tables.need(OWNERSHIP, schema)
+            tables.need(USAGE, schema)
+            tables.need(OWNERSHIP, found)
             return schema, found
     raise UndefinedTypeError(f'type "{name}" does not exist', position=name.position)
 

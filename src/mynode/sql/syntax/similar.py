@@ -122,6 +122,8 @@ def without_literals(text: str) -> str:
             pieces.append(f"${number}")
         else:
             pieces.append(token.text)
+            if token.value == "password" and tokens[1].value in ("role", "user", "group"):
+                return "".join(pieces) + " …"  # With a mistake in its quotes, a password is not a literal.
     return "".join(pieces).strip().rstrip(";")
 
 

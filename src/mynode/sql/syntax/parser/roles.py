@@ -96,8 +96,9 @@ def _parse_options(cursor: Cursor, lists: dict[str, tuple[ast.Identifier, ...]])
         elif word == "connection":
             cursor.advance()
             cursor.advance()
-            sign = -1 if cursor.accept("-") else 1
-            options["connection_limit"] = sign * int(cursor.expect(INTEGER).value)
+            if not cursor.accept("-"):  # -1 means no limit
+                raise cursor.unsupported("CONNECTION LIMIT is")
+            cursor.expect(INTEGER)
         elif word in ("in", "role", "user", "admin"):
             cursor.advance()
             if word == "in":

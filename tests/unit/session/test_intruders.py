@@ -1,0 +1,124 @@
+"""A user who has logged in tries to see or do more than it was granted."""
+
+from __future__ import annotations
+
+import pytest
+
+from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterValueError, UndefinedObjectError
+from tests.support.sql_sessions import LocalSession, SessionDatabase
+
+
+@pytest.fixture
+def database() -> SessionDatabase:
+    database = SessionDatabase()
+    administer(
+        database,
+        """CREATE USER eve; CREATE TABLE t (k TEXT PRIMARY KEY, n INT NOT NULL CHECK (n > 0));
+        CREATE TABLE child (k TEXT REFERENCES t DEFERRABLE); INSERT INTO t VALUES ('secret', 1);
+        INSERT INTO child VALUES ('secret'); CREATE VIEW v AS TABLE t""",
+    )
+    return database
+
+
+@pytest.fixture
+def eve(database: SessionDatabase) -> LocalSession:
+    return database.session(user="eve")
+
+
+def administer(database: SessionDatabase, script: str) -> None:
+    for sql in script.split(";"):
+        database.session().execute(sql)
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "UPDATE t SET n = NULL",
+        "UPDATE t SET n = 0",
+        "WITH x AS (UPDATE t SET n = 0) SELECT 1",
+        "UPDATE t SET n = row_to_json(t.*)::TEXT::INT",
+        "DELETE FROM t",
+        "BEGIN; SET CONSTRAINTS ALL DEFERRED; DELETE FROM t; COMMIT",
+    ],
+)
+def test_errors_quote_rows_only_to_their_readers(database: SessionDatabase, eve: LocalSession, script: str) -> None:
+    def error() -> str:
+        (found,) = filter(None, (eve.answer(sql).error for sql in script.split(";")))
+        return f"{found.message} {found.detail}"
+
+    administer(database, "GRANT UPDATE, DELETE ON t TO eve; GRANT SELECT ON child TO eve")
+    assert "secret" not in error()
+    administer(database, "GRANT SELECT ON t TO eve")
+    assert "secret" in error()
+
+
+@pytest.mark.parametrize("name", ["t", "v"])
+@pytest.mark.parametrize("loss", ["REVOKE ALL ON t, v FROM readers", "REVOKE readers FROM eve", "DROP TABLE t CASCADE"])
+def test_a_lost_privilege_is_lost_for_the_past(
+    database: SessionDatabase, eve: LocalSession, name: str, loss: str
+) -> None:
+    administer(database, "CREATE ROLE readers ROLE eve; GRANT SELECT ON t, v TO readers")
+    query = f"SELECT k FROM {name} AS OF SYSTEM TIME {database.machine.applied_index}"
+    assert eve.execute(query) == [("secret",)]
+    administer(database, loss)
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute(query)
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT k FROM t WHERE n = 1",
+        "SELECT k FROM t WHERE n = 3",
+        "EXPLAIN (ANALYZE, TRACE) SELECT k FROM t WHERE n = 1",
+        "CREATE SEQUENCE s OWNED BY t.n",
+        "ALTER SYSTEM SET history_retention = 1000",
+        "SET SESSION AUTHORIZATION mynode",
+    ],
+)
+def test_refused_even_if_the_superuser_has_left_a_plan(database: SessionDatabase, eve: LocalSession, sql: str) -> None:
+    administer(database, "GRANT ALL ON SCHEMA public TO eve; SELECT k FROM t WHERE n = 1; SELECT k FROM t WHERE n = 2")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute(sql)
+
+
+def test_a_dropped_user_postgres_does_not_become_the_superuser(database: SessionDatabase) -> None:
+    administer(database, "CREATE USER postgres")
+    session = database.session(user="postgres")
+    administer(database, "DROP USER postgres")
+    with pytest.raises(UndefinedObjectError):
+        session.execute("TABLE t")
+
+
+def test_only_operators_see_and_cancel_the_statements_of_others(database: SessionDatabase, eve: LocalSession) -> None:
+    query = "SELECT query FROM pg_stat_activity WHERE pid = 1"
+    assert eve.execute(query) == [("<insufficient privilege>",)]
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("SELECT set_config('session_authorization', 'mynode', false), pg_cancel_backend(1)")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("TABLE t")
+    eve.execute("RESET SESSION AUTHORIZATION")
+    administer(database, "GRANT mynode_operator TO eve")
+    assert eve.execute(query) == [("CREATE USER eve",)]
+    assert eve.execute("SELECT pg_cancel_backend(1)") == [(True,)]
+
+
+def test_a_password_cannot_take_minutes_to_check(eve: LocalSession) -> None:
+    key = "A" * 43 + "="
+    with pytest.raises(InvalidParameterValueError):
+        eve.execute(f"ALTER USER eve PASSWORD 'SCRAM-SHA-256$999999999:AAAA${key}:{key}'")
+
+
+def test_the_log_of_slow_statements_runs_nothing(database: SessionDatabase, eve: LocalSession) -> None:
+    eve.answer("ANALYZE SELECT count(*) FROM pg_class")
+    assert eve.session.explained(database.machine.view())[1] == []
+
+
+def test_grants_on_the_sequence_of_a_column(database: SessionDatabase, eve: LocalSession) -> None:
+    administer(database, "CREATE TABLE c (id SERIAL); GRANT ALL ON c TO eve")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("SELECT setval('c_id_seq', 7)")
+    administer(database, "GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO eve")
+    for _ in range(2):
+        eve.execute("SELECT setval('c_id_seq', 7)")
+        assert eve.execute("INSERT INTO c DEFAULT VALUES RETURNING id") == [(8,)]
