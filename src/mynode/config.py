@@ -26,6 +26,7 @@
 | `view_timeout_s` | `MYNODE_VIEW_TIMEOUT_S` | how long a transaction or query can read old versions | 300 |
 | `max_memory` | `MYNODE_MAX_MEMORY` | for the node's process: `2GiB`, or `50%` of the machine's memory | `75%` |
 | `log_min_duration_ms` | `MYNODE_LOG_MIN_DURATION_MS` | log statements that take at least this long; -1 for none | -1 |
+| `otlp_traces_url` | `MYNODE_OTLP_TRACES_URL` | where to send traces for OpenTelemetry; see docs/console.md | |
 | `log_level` | `MYNODE_LOG_LEVEL` | `debug`, `info`, `warning` or `error` | `info` |
 | `log_format` | `MYNODE_LOG_FORMAT` | `console`, `logfmt`, `json`, or `auto`: `console` on a terminal | `auto` |
 """
@@ -141,6 +142,7 @@ class NodeConfig(BaseModel):
         default="75%", validate_default=True
     )
     log_min_duration_ms: int = Field(default=-1, ge=-1)
+    otlp_traces_url: str | None = Field(default=None, pattern=r"^https?://\S+$")
     log_level: LogLevel = "info"
     log_format: LogFormat = "auto"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tomllib
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,7 @@ async def test_a_backup_under_load_becomes_a_new_cluster(tmp_path: Path) -> None
             await client.execute("UPDATE t SET value = 'new' WHERE id = 7")
             await client.execute("DELETE FROM t WHERE id > 1990")
             await back_up(cluster, more, "--since", str(full))
+            assert more.stat().st_mode & 0o077 == 0
             assert more.stat().st_size < full.stat().st_size / 2
             await client.execute("DROP TABLE t")
             await cluster.kill()
@@ -91,6 +93,14 @@ async def test_three_of_five_are_lost_for_good(tmp_path: Path) -> None:
         refused = await run_mynode("recover", left[0], "--lost", "2,3,4,5", "--data-dir", str(new))
         assert refused == (1, "mynode: error: a majority of the cluster's nodes answers, so nothing is lost\n")
         await cluster.kill()
+    # A node with certificates hangs up on the command, but it is not lost.
+    async with trio.open_nursery() as nursery:
+        await nursery.start(
+            partial(trio.serve_tcp, host="127.0.0.1"), trio.aclose_forcefully, cluster.addresses[2].port
+        )
+        code, said = await run_mynode("recover", *left, "--lost", "3,4,5", "--data-dir", str(new))
+        assert "node 3 is running" in said
+        nursery.cancel_scope.cancel()
     code, said = await run_mynode("recover", *left, "--lost", "3,4", "--data-dir", str(new))
     assert (code, said.split(" (")[0]) == (
         1,

@@ -2,9 +2,18 @@
 
 from __future__ import annotations
 
+import json
+from io import BytesIO
+from typing import Any
+from urllib.request import Request
+
+import pytest
 import trio
+from structlog.testing import capture_logs
 from trio.testing import MockClock
 
+from mynode.actors.ports import NodeIdentity
+from mynode.observability import spans
 from mynode.session.api import Row
 from mynode.session.tracing import EXPLANATIONS, Point
 from mynode.testing.in_process import InProcessCluster, SqlClient
@@ -47,6 +56,42 @@ async def test_an_insert_shows_the_way_of_its_entry_through_all_nodes(autojump_c
         assert [row[2] for row in rows].count("applied") == 3
         assert await client.execute("SELECT id FROM t") == [(1,), (2,)]
         nursery.cancel_scope.cancel()
+
+
+async def test_spans_reach_a_collector_that_was_down(
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sending, posted = trio.open_memory_channel[Any](2)
+    failures = [ConnectionRefusedError("refused")]
+
+    def urlopen(request: Request, timeout: float) -> BytesIO:
+        assert isinstance(request.data, bytes)
+        trio.from_thread.run_sync(sending.send_nowait, json.loads(request.data))
+        if failures:
+            raise failures.pop()
+        return BytesIO()
+
+    monkeypatch.setattr(spans, "urlopen", urlopen)
+    async with trio.open_nursery() as nursery:
+        cluster = InProcessCluster(3, seed=1, nursery=nursery)
+        await cluster.start_all()
+        node = cluster.nodes[await cluster.leader()]
+        identity = NodeIdentity("test", node.node_id)
+        nursery.start_soon(spans.export_spans, "http://localhost", identity, node.standings, node.tracer)
+        client = SqlClient(node)
+        await client.execute("SET tracing = on")
+        with capture_logs() as logs:
+            await client.execute("CREATE TABLE t (a TEXT)")
+            await posted.receive()
+            await client.execute(f"INSERT INTO t VALUES ('secret') /*traceparent='00-{'a' * 32}-{'b' * 16}-01'*/")
+            body = await posted.receive()
+        nursery.cancel_scope.cancel()
+    assert "traces dropped" in str(logs)
+    assert "secret" not in str(body)
+    root, *steps = [span for each in body["resourceSpans"] for span in each["scopeSpans"][0]["spans"]]
+    assert (root["name"], root["parentSpanId"]) == ("INSERT", "b" * 16)
+    assert {(span["traceId"], span["parentSpanId"]) for span in steps} == {("a" * 32, root["spanId"])}
+    assert [span["name"] for span in steps].count("synced") == len(body["resourceSpans"]) == 3
 
 
 def test_every_step_names_code_that_exists() -> None:

@@ -1,4 +1,4 @@
-"""A visit to the console's page: `python -m tests.support.page_visit URL`.
+"""A visit to the console's page: `python -m tests.support.page_visit URL DIRECTORY`. Screenshots go there.
 
 It is a process of its own, because Playwright and trio-asyncio cannot share one.
 """
@@ -7,14 +7,16 @@ from __future__ import annotations
 
 import shutil
 import sys
+from pathlib import Path
 
 from playwright.sync_api import Page, expect, sync_playwright
 
 CHROMIUM = shutil.which("chromium")
 TIMEOUT_MS = 60_000
+SIZES = ((360, 740), (820, 1100), (1280, 800))
 
 
-def visit(url: str) -> None:
+def visit(url: str, pictures: Path) -> None:
     expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM)
@@ -22,15 +24,43 @@ def visit(url: str) -> None:
         page.set_default_timeout(TIMEOUT_MS)
         problems: list[object] = []
         page.on("pageerror", problems.append)
+        page.on("request", lambda request: None if request.url.startswith(url) else problems.append(request.url))
         page.goto(url)
         run_statements(page)
         kill_the_leader(page)
+        look(page, pictures / "cluster")
+        see_the_overview(page)
+        look(page, pictures / "overview")
         take_a_lesson(page)
+        look(page, pictures / "lesson")
         browser.close()
         assert problems == []
 
 
+def look(page: Page, name: Path) -> None:
+    """Take screenshots at three sizes. Nothing may stick out, and the middle one must be dark."""
+    for place, (width, height) in enumerate(SIZES):
+        page.emulate_media(color_scheme="dark" if place == 1 else "light")
+        page.set_viewport_size({"width": width, "height": height})
+        png = page.screenshot(path=f"{name}-{width}.png", full_page=True)
+        assert int.from_bytes(png[16:20]) == width, f"{name}-{width}.png is wider than the window"
+        ground = "rgb(19, 21, 27)" if place == 1 else "rgb(247, 247, 244)"
+        expect(page.locator("body")).to_have_css("background-color", ground)
+
+
+def see_the_overview(page: Page) -> None:
+    page.get_by_label("SQL statements").fill("SELECT 'hello' AS greeting")
+    page.keyboard.press("Control+Enter")
+    expect(page.locator("article").first.locator("td")).to_have_text("hello")
+    page.get_by_role("link", name="Overview").click()
+    expect(page.locator("#nodes tbody tr")).to_have_count(3)
+    expect(page.locator("#tables td").first).to_have_text("t")
+    expect(page.locator("#slow")).to_contain_text("SELECT $1 AS greeting")
+    expect(page.locator("#sessions")).to_contain_text("SHOW TRACE")
+
+
 def run_statements(page: Page) -> None:
+    expect(page.get_by_role("status")).to_contain_text("3 of 3 nodes are up")
     page.get_by_label("SQL statements").fill("CREATE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (7)")
     page.get_by_role("button", name="Run").click()
     way = page.locator("article li", has_text="committed").last
@@ -45,12 +75,13 @@ def run_statements(page: Page) -> None:
 def kill_the_leader(page: Page) -> None:
     leader = page.locator(".node.leader")
     killed = leader.get_attribute("data-key")
-    leader.click()
-    page.get_by_role("button", name="Kill").click()
+    leader.press("Enter")
+    page.get_by_role("button", name="Kill", exact=True).click()
     expect(page.locator(f'.node.leader:not([data-key="{killed}"])')).to_be_visible()
-    expect(page.get_by_role("status")).to_contain_text("2 of 3 nodes work")
+    expect(page.get_by_role("status")).to_contain_text("2 of 3 nodes are up")
+    expect(page.locator("#journal")).to_contain_text(f"Node {killed} does not answer")
     page.get_by_role("button", name="Heal everything").click()
-    expect(page.get_by_role("status")).to_contain_text("3 of 3 nodes work")
+    expect(page.get_by_role("status")).to_contain_text("3 of 3 nodes are up")
 
 
 def take_a_lesson(page: Page) -> None:
@@ -60,9 +91,9 @@ def take_a_lesson(page: Page) -> None:
     page.get_by_role("button", name="Next").click()
     expect(page.get_by_role("heading", name="Two votes each")).to_be_visible()
     expect(page.locator("#lessons .node.candidate")).to_have_count(2)
-    page.get_by_role("button", name="Back").click()
+    page.keyboard.press("ArrowLeft")
     expect(page.get_by_role("heading", name="Two at the same time")).to_be_visible()
 
 
 if __name__ == "__main__":
-    visit(sys.argv[1])
+    visit(sys.argv[1], Path(sys.argv[2]))

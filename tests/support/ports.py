@@ -194,7 +194,9 @@ class ScriptedNode:
         self.objection = ""
         self.status_now = STATUS
         self.watchers: list[SentMessages] = []
-        self.measures = Measures(gauges={("leader_changes", ""): int, ("page_file_bytes", ""): int})
+        self.measures = Measures(
+            gauges={("leader_changes", ""): int, ("page_file_bytes", ""): int, ("has_lease", ""): int}
+        )
         self.on_receive: Callable[[], None] = lambda: None
 
     def connect(self, user: str = "mynode", *, with_members: bool = False) -> ScriptedConnection:

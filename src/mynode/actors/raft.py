@@ -191,6 +191,10 @@ class RaftActor:
         """What the core knows now, for simulations. Others ask by `RaftStatusAsk`."""
         return self._core.status()
 
+    def has_lease(self) -> bool:
+        """See `RaftCore.has_lease`."""
+        return self._core.has_lease()
+
     # --- from messages to events -------------------------------------------------------------------------------------
 
     def _events(self, batch: list[RaftMessage], abandoned: list[ProposalId]) -> list[events.Event]:

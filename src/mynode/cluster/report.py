@@ -46,6 +46,7 @@ def show_status(addresses: str, *, as_json: bool) -> int:
         for row in rows:
             sys.stdout.write("  ".join(map(str.ljust, row, widths)).rstrip() + "\n")
         sys.stdout.write("".join(f"{line}\n" for line in troubles(reports)))
+        sys.stdout.write("".join(f"{each['address']}: {each['error']}\n" for each in reports if "error" in each))
     return EXIT_DONE if has_quorum(reports) else EXIT_UNREACHABLE
 
 
@@ -79,9 +80,11 @@ def has_quorum(reports: Iterable[Report]) -> bool:
     statuses = [report for report in reports if "node_id" in report]
     for leader in statuses:
         if leader["role"] == "leader":
-            followers = [
-                one for one in statuses if (one["leader_id"], one["term"]) == (leader["node_id"], leader["term"])
-            ]
+            followers = {
+                one["node_id"]
+                for one in statuses
+                if (one["leader_id"], one["term"]) == (leader["node_id"], leader["term"])
+            }
             if 2 * len(followers) > 1 + len(leader["peers"]):
                 return True
     return False

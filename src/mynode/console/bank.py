@@ -66,12 +66,20 @@ class Bank:
         self.wrong = None
         work = TransferWorkload(Random(), ACCOUNTS)
         with trio.CancelScope() as self._open:
-            await work.prepare(client)
+            await self._prepare(work, client)
             async with trio.open_nursery() as nursery:
                 for _ in range(CLIENTS):
                     nursery.start_soon(self._transfer, work, client.session())
                 nursery.start_soon(self._check, work, client)
         self._open = None
+
+    async def _prepare(self, work: TransferWorkload, client: Client) -> None:
+        while True:
+            try:
+                return await work.prepare(client)
+            except MyNodeError:  # The visitor may have broken the cluster first.
+                self._failures += 1
+            await trio.sleep(CHECK_INTERVAL_S)
 
     async def _transfer(self, work: TransferWorkload, session: Session) -> None:
         async with session:

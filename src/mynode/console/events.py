@@ -2,10 +2,10 @@
 
 | event     | data                                                                                                |
 |-----------|-----------------------------------------------------------------------------------------------------|
-| `session` | `page`, the id for `POST /api/sql`; `breakable`, whether this console can break the cluster         |
-| `node`    | a node's `address`, and and `error`, or its `status`, `sent` and `totals` (see `rpc.watch.NodeReport`) |
+| `session` | the `page` and `addresses` for `POST /api/sql`, and whether the cluster is `breakable`              |
+| `node`    | a node's `address`, and an `error`, or its `status`, `sent`, `totals` and `lease` (`rpc.watch`)     |
 | `faults`  | everything that is broken, see `cluster.faults.Faults.report`                                       |
-| `load`    | how the bank does, see `console.bank`                                                               |
+| `bank`    | how the bank does, see `console.bank`                                                               |
 """
 
 from __future__ import annotations
@@ -22,7 +22,8 @@ from mynode.actors.ports import NodeStatus
 from mynode.base.access import Target
 from mynode.base.address import Address
 from mynode.base.errors import MyNodeError
-from mynode.rpc.watch import Reports, open_reports
+from mynode.base.ids import NodeId
+from mynode.rpc.watch import NodeReport, Reports, open_reports
 
 Emit: TypeAlias = Callable[[str, object], Awaitable[None]]
 """Sends an event: its name and data."""
@@ -58,8 +59,8 @@ class EventStream(Response):
             nursery.cancel_scope.cancel()
 
 
-async def tell_nodes(cluster: Target, emit: Emit) -> None:
-    """Tell how all nodes are, also those that only the cluster knows, until cancelled. Use it inside `open_bridge`."""
+async def tell_nodes(cluster: Target, answering: dict[NodeId, Address], emit: Emit) -> None:
+    """Report on all members until cancelled, and note where they are `answering`. Use it inside `open_bridge`."""
     known: set[Address] = set()
 
     def watch(*addresses: Address) -> None:
@@ -68,28 +69,39 @@ async def tell_nodes(cluster: Target, emit: Emit) -> None:
                 known.add(address)
                 nursery.start_soon(tell_node, address)
 
+    async def tell_next(address: Address, reports: Reports) -> None:
+        with trio.move_on_after(SILENCE_S) as silence:
+            report = await reports.next()
+        if silence.cancelled_caught:
+            await tell_error(address, "it does not answer")
+        else:
+            answering[report.status.node_id] = address
+            watch(*(peer.address for peer in report.status.peers))
+            await emit("node", {"address": address} | _shown(report))
+
+    async def tell_error(address: Address, error: str) -> None:
+        for node in [node for node, at in answering.items() if at == address]:
+            del answering[node]
+        await emit("node", {"address": address, "error": error})
+
     async def tell_node(address: Address) -> None:
         while True:
             try:
                 async with open_reports(address, cluster.access) as reports:
                     while True:
-                        await emit("node", {"address": address} | await _next(reports, watch))
+                        await tell_next(address, reports)
             except MyNodeError as error:
-                await emit("node", {"address": address, "error": error.message})
+                await tell_error(address, error.message)
             await trio.sleep(RETRY_S)
 
     async with trio.open_nursery() as nursery:
         watch(*cluster.addresses)
 
 
-async def _next(reports: Reports, found: Callable[..., None]) -> dict[str, object]:
-    with trio.move_on_after(SILENCE_S):
-        report = await reports.next()
-        found(*(peer.address for peer in report.status.peers))
-        totals = [report.statements, report.statement_s, report.syncs, report.sync_s]
-        sent = [[*kind, count] for kind, count in report.sent.items()]
-        return {"status": report.status, "sent": sent, "totals": totals}
-    return {"error": "it does not answer"}
+def _shown(report: NodeReport) -> dict[str, object]:
+    totals = [report.statements, report.statement_s, report.syncs, report.sync_s]
+    sent = [[*kind, count] for kind, count in report.sent.items()]
+    return {"status": report.status, "sent": sent, "totals": totals, "lease": report.has_lease}
 
 
 async def tell_changes(name: str, state: Callable[[], object], emit: Emit) -> None:

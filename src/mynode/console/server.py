@@ -6,6 +6,7 @@
 | `GET /architecture/NAME` | a chapter of the documentation                                               |
 | `GET /api/events`        | what happens in the cluster, see `console.events`                            |
 | `POST /api/sql`          | runs `sql` in the session of the `page`, perhaps on one `node`               |
+| `POST /api/overview`     | tables, sessions and slow statements, see `console.overview`                 |
 | `GET /api/lessons`       | the lessons: objects with `name`, `title` and `about`                        |
 | `GET /api/lessons/NAME`  | a lesson's recording, see `testing.recording`                                |
 | `GET /api/faults`        | everything that is broken on purpose                                         |
@@ -35,7 +36,7 @@ from starlette.responses import FileResponse, JSONResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
-from mynode.base.access import Target, parse_target
+from mynode.base.access import parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConfigError, MyNodeError
@@ -50,6 +51,7 @@ from mynode.console.chapters import show_chapter
 from mynode.console.events import Emit, EventStream, tell_changes, tell_nodes
 from mynode.console.guard import KEY_COOKIE, SameSiteOnly
 from mynode.console.lessons import LESSONS
+from mynode.console.overview import overview
 from mynode.console.statements import SqlBox
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_transfer
@@ -91,6 +93,7 @@ class Console:
     """The page and the calls of one console.
 
     Args:
+        target: the connection string of the cluster.
         client: runs the statements.
         nursery: runs the bank.
         owned: None if this process has not started the nodes; then they cannot be broken.
@@ -98,8 +101,10 @@ class Console:
     Invariant: `_boxes` has the SQL sessions of the open pages.
     """
 
-    def __init__(self, cluster: Target, client: Client, nursery: trio.Nursery, owned: Ownership | None) -> None:
-        self._cluster = cluster
+    def __init__(self, target: str, client: Client, nursery: trio.Nursery, owned: Ownership | None) -> None:
+        self._cluster = parse_target(target)
+        self._options = target.partition("?")[2]
+        self._answering: dict[NodeId, Address] = {}
         self._client = client
         self._nursery = nursery
         self._owned = owned
@@ -115,6 +120,7 @@ class Console:
                 Route("/architecture/{name}", show_chapter),
                 Route("/api/events", self._tell),
                 Route("/api/sql", self._run_sql, methods=["POST"]),
+                Route("/api/overview", self._show_overview, methods=["POST"]),
                 Route("/api/lessons", _list_lessons),
                 Route("/api/lessons/{name}", self._play_lesson),
                 Route("/api/faults", self._show_faults),
@@ -134,9 +140,11 @@ class Console:
         page = uuid4().hex
         box = self._boxes[page] = SqlBox(self._client)
         try:
-            await emit("session", {"page": page, "breakable": self._owned is not None})
+            await emit(
+                "session", {"page": page, "breakable": self._owned is not None, "addresses": self._client.addresses}
+            )
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(tell_nodes, self._cluster, emit)
+                nursery.start_soon(tell_nodes, self._cluster, self._answering, emit)
                 if self._owned is not None:
                     nursery.start_soon(tell_changes, "faults", self._owned.faults.report, emit)
                     nursery.start_soon(tell_changes, "bank", self._bank.report, emit)
@@ -150,6 +158,9 @@ class Console:
         if box is None:
             raise ConfigError("the session has ended", hint="Load the page again.")
         return JSONResponse(await box.run(order.sql, order.node))
+
+    async def _show_overview(self, _: Request) -> Response:
+        return JSONResponse(await overview({node: f"{at}?{self._options}" for node, at in self._answering.items()}))
 
     async def _play_lesson(self, request: Request) -> Response:
         name = request.path_params["name"]
@@ -189,7 +200,8 @@ class Console:
 
 async def _show_page(request: Request) -> Response:
     # No other website may show the page in a frame, where it could lead the user's clicks.
-    page = FileResponse(STATIC / "index.html", headers={"Content-Security-Policy": "frame-ancestors 'none'"})
+    policy = "frame-ancestors 'none'; default-src 'self'; style-src 'self' 'unsafe-inline'"
+    page = FileResponse(STATIC / "index.html", headers={"Content-Security-Policy": policy})
     if key := request.query_params.get("key"):
         page.set_cookie(KEY_COOKIE, key, httponly=True, samesite="strict")
     return page
@@ -220,7 +232,7 @@ async def serve_console(target: str, address: Address, owned: Ownership | None =
     config.errorlog = None
     config.graceful_timeout = 0.1
     async with open_bridge(), connect(target) as client, trio.open_nursery() as nursery:
-        console = Console(parse_target(target), client, nursery, owned)
+        console = Console(target, client, nursery, owned)
         await hypercorn.trio.serve(console.app(key), config, shutdown_trigger=trio.sleep_forever)
 
 

@@ -59,7 +59,11 @@ class SqlBox:
             self._node = node
             index = None if node is None else self._client.addresses.index(node)
             self._session = self._client.session(node=index)
-            await self._session.execute("SET tracing = on")
+            try:
+                await self._session.execute("SET tracing = on")
+            except MyNodeError:
+                self.close()
+                raise
         return self._session
 
     async def _run(self, session: Session, sql: str) -> dict[str, object]:

@@ -176,7 +176,7 @@ class Node:
         self._front_inbox: Inbox[FrontMessage] = Inbox(FRONT_INBOX)
         self._links = self._make_links()
         self._log_store = self._make_log_store(files)
-        self._tracer = Tracer(
+        self.tracer = Tracer(
             identity.node_id,
             now_us=lambda: int(self.clock.now().timestamp() * 1_000_000),
             post=self._links.post,
@@ -185,7 +185,7 @@ class Node:
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
         self._state_machine = StateMachineActor(
-            machine, inbox=self._state_inbox, raft=self._raft_inbox, newest=self.newest_view, tracer=self._tracer
+            machine, inbox=self._state_inbox, raft=self._raft_inbox, newest=self.newest_view, tracer=self.tracer
         )
         self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
         self.raft = self._make_raft(files, checkpoint_entries)
@@ -193,7 +193,7 @@ class Node:
             self.clock, links=self._links, membership=lambda: self.raft.membership, health=self.health
         )
         self._engine = SqlEngine()
-        self._standings = Standings(self.measures, identity.node_id)
+        self.standings = Standings(self.measures, identity.node_id)
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
         self._make_lane()
         self._make_gauges(files)
@@ -219,6 +219,7 @@ class Node:
         gauges = self.measures.gauges
         gauges["page_file_bytes", ""] = files.engine.file_bytes
         gauges["leader_changes", ""] = lambda: self.raft.leader_changes
+        gauges["has_lease", ""] = self.raft.has_lease
         gauges["queue_length", "raft"] = self._raft_inbox.__len__
         gauges["queue_length", "log_store"] = self._log_inbox.__len__
         gauges["queue_length", "state_machine"] = self._state_inbox.__len__
@@ -247,7 +248,7 @@ class Node:
             clock=self._surroundings.monotonic if self._timing.lease_reads else None,
             now_ms=self.clock.now_ms,
             health=self.health,
-            tracer=self._tracer,
+            tracer=self.tracer,
         )
 
     def _make_checkpointer(self, files: NodeFiles, checkpoint_entries: int) -> CheckpointerActor:
@@ -265,7 +266,7 @@ class Node:
     def _make_sweeper(self) -> SweeperActor:
         return SweeperActor(
             self._identity.node_id,
-            standings=self._standings,
+            standings=self.standings,
             front=self.front,
             newest_view=lambda: self.newest_view.value,
             membership=lambda: self.raft.membership,
@@ -356,7 +357,7 @@ class Node:
                 engine=self._engine,
                 now=self.clock.now,
                 random=random,
-                standings=self._standings,
+                standings=self.standings,
                 user=connection.user,
             ),
             inbox=inbox,
@@ -368,7 +369,7 @@ class Node:
             turns=self._turns,
             alarms=self._alarms,
             health=self.health,
-            tracer=self._tracer,
+            tracer=self.tracer,
         )
 
     # --- running -----------------------------------------------------------------------------------------------------
@@ -422,7 +423,7 @@ class Node:
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
                 case TraceRequest() | TraceResponse():
-                    self._tracer.receive(sender, message)
+                    self.tracer.receive(sender, message)
                 case PrecedenceRequest() | PrecedenceResponse():
                     self._raft_inbox.post(PrecedenceFromPeer(sender, message), leave=RAFT_RESERVED)
                 case ClaimRequest() | ClaimResponse():

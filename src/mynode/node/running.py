@@ -27,6 +27,7 @@ from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
 from mynode.node.surroundings import Surroundings, Timing
+from mynode.observability.spans import export_spans
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
@@ -34,8 +35,8 @@ from mynode.rpc.peer import GrpcPeerTransport
 log = structlog.get_logger(__name__)
 
 
-async def run_until_cancelled(node: Node, serve_clients: Callable[[], Awaitable[None]]) -> None:
-    """Run the node and its server. When cancelled, stop the node (`Node.stop`), then the server and the actors.
+async def run_until_cancelled(node: Node, *services: Callable[[], Awaitable[None]]) -> None:
+    """Run the node and its services. When cancelled, stop the node (`Node.stop`), then the services and the actors.
 
     Stopping takes bounded time and is shielded from the cancellation. If the node is removed from its cluster, it stops
     in the same way.
@@ -50,7 +51,8 @@ async def run_until_cancelled(node: Node, serve_clients: Callable[[], Awaitable[
         with trio.CancelScope(shield=True):
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(node.run)
-                nursery.start_soon(serve_clients)
+                for service in services:
+                    nursery.start_soon(service)
                 await wait_any(stop.wait, node.raft.removed.wait, node.displaced.wait)
                 await node.stop()
                 nursery.cancel_scope.cancel()
@@ -189,5 +191,8 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                 authentication=config.authentication,
                 trusts_network=config.insecure,
             )
-            await run_until_cancelled(node, partial(serve_here, sessions=node.front, cluster=node, peers=node))
+            services = [partial(serve_here, sessions=node.front, cluster=node, peers=node)]
+            if config.otlp_traces_url is not None:
+                services.append(partial(export_spans, config.otlp_traces_url, identity, node.standings, node.tracer))
+            await run_until_cancelled(node, *services)
             log.info("node stopped", node=config.node_id)

@@ -221,6 +221,10 @@ class RaftCore:
             snapshot_index=0 if state.snapshot is None else state.snapshot.index,
         )
 
+    def has_lease(self) -> bool:
+        """Whether this node led with a lease at its last step, for operators."""
+        return self._leadership is not None and self._leadership.has_lease
+
     @property
     def log_wanted_after(self) -> LogIndex | None:
         """See `Leadership.log_wanted_after`; None if this node does not lead."""

@@ -221,9 +221,12 @@ class StreamCall(Generic[Request, Response]):
                 self._sending.cancel()
 
     async def accepted(self) -> None:
-        """Wait until the other side accepts the call; raises its error if it refuses."""
+        """Wait until the other side accepts the call; raises its error if it refuses.
+
+        A short call, such as a small backup, can already have ended by then. Its messages still wait for `receive`.
+        """
         await self._accepted.wait()
-        if self._error is not None:
+        if self._error is not None and self._stream is None:
             raise self._error
 
     def send_nowait(self, message: bytes) -> bool:

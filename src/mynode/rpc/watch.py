@@ -33,7 +33,7 @@ REPORTS_A_SECOND: Final = 5
 class NodeReport(Frozen):
     """A node's status, and what it has sent to other nodes since its last report.
 
-    The other attributes count since the node's start: statements and syncs of the log, and the seconds that they took.
+    The numbers count since the node's start: statements and syncs of the log, and the seconds that they took.
     """
 
     status: NodeStatus
@@ -42,6 +42,7 @@ class NodeReport(Frozen):
     statement_s: float
     syncs: int
     sync_s: float
+    has_lease: bool
 
 
 async def send_reports(stream: Stream[v1.WatchRequest, ProtoMessage], cluster: ClusterPort) -> None:
@@ -75,6 +76,7 @@ def _report(status: NodeStatus, sent: SentMessages, measures: Measures) -> v1.Wa
         statement_s=sum(each.total_s for each in statements),
         syncs=syncs.count,
         sync_s=syncs.total_s,
+        has_lease=status.role is Role.LEADER and bool(measures.gauges["has_lease", ""]()),
     )
 
 
@@ -93,7 +95,7 @@ class Reports:
                 sent[each.to, each.kind] += each.count
         last = messages[-1]
         status = status_from_message(last.status or v1.StatusResponse())
-        return NodeReport(status, sent, last.statements, last.statement_s, last.syncs, last.sync_s)
+        return NodeReport(status, sent, last.statements, last.statement_s, last.syncs, last.sync_s, last.has_lease)
 
 
 @asynccontextmanager

@@ -186,7 +186,9 @@ class Session:
         trace = standing.tracing = Trace(self._runner.now, self._random)
         try:
             yield from trace.follow(self._steps(request))
-            standing.trace = standing.tracing or standing.trace
+            if standing.tracing is not None:
+                standing.trace = trace
+                self._standings.traced(trace, request.sql)
         finally:
             standing.tracing = None
 
@@ -263,6 +265,7 @@ class Session:
             yield from trace.follow(steps, replies=False)
         finally:
             self._standing.tracing = None
+        self._standings.traced(trace, control.text)
         rows = yield from collect(trace)
         yield self._runner.done(request, WriteResult(Completion("EXPLAIN", -1), COLUMNS, rows), request.floor)
 

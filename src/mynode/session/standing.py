@@ -52,11 +52,13 @@ class Standings:
 
     Attributes:
         left_temporary: called when a session no longer uses its temporary tables.
+        traced: called with the trace and the text of each traced statement that has ended.
     """
 
     def __init__(self, measures: Measures | None = None, node_id: NodeId = 1) -> None:
         self.node_id = node_id
         self.left_temporary: Callable[[], None] = lambda: None
+        self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.hot_tables = HotTables()
         self.statistics = Statistics(measures or Measures())
         self._all: set[Standing] = set()

@@ -100,7 +100,7 @@ EXPLANATIONS: Final[Mapping[Point, Explanation]] = {
         "mynode.raft.replication.Leadership.advance_commit",
     ),
     Point.APPLIED: Explanation(
-        "Nothing that the statement had read has changed since, so its writes took effect, as on every node.",
+        "The node validated the entry: its writes take effect only if nothing that it read has changed since.",
         "transactions.md",
         "mynode.machine.machine.Machine.apply_in_steps",
     ),
@@ -123,15 +123,17 @@ class Trace:
     Attributes:
         proposals: the ids of the entries that the statement proposed. More than one if it was repeated after a
             conflict.
+        sqlstate: that of its error, if it has failed.
     """
 
-    __slots__ = ("_now", "_random", "_steps", "proposals")
+    __slots__ = ("_now", "_random", "_steps", "proposals", "sqlstate")
 
     def __init__(self, now: Callable[[], datetime], random: Random) -> None:
         self._now = now
         self._random = random
         self._steps: list[tuple[int, Point]] = []
         self.proposals: list[ProposalId] = []
+        self.sqlstate: str | None = None
         self.mark(Point.RECEIVED)
 
     def mark(self, point: Point) -> None:
@@ -152,6 +154,7 @@ class Trace:
                 self.mark(Point.PROPOSED)
             elif isinstance(effect, Emit) and effect.reply.is_final:
                 self.mark(Point.ANSWERED)
+                self.sqlstate = None if effect.reply.error is None else effect.reply.error.sqlstate
             if isinstance(effect, Emit) and not replies:
                 resume = partial(steps.send, None)
                 continue

@@ -202,7 +202,11 @@ class Shell:
         reports = await self.client.status()
         answering = sum(report.status is not None for report in reports)
         if not answering:
-            raise ConnectionFailedError(f"no node answers at {', '.join(report.address for report in reports)}")
+            raise ConnectionFailedError(
+                f"no node answers at {', '.join(report.address for report in reports)}",
+                detail=str(reports[0].error),
+                hint="Is the cluster running? If it has certificates, give the CA's with --ca.",
+            )
         self._has_contact = True
         return answering
 

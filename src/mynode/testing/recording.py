@@ -125,13 +125,13 @@ def in_words(message: PeerMessage) -> str:
             first, last = entries[0].index, entries[-1].index
             return f"entry {first}" if first == last else f"entries {first} to {last}"
         case AppendResponse(accepted=True, match_index=index):
-            return f"has all up to {index}"
+            return f"saved up to {index}"
         case AppendResponse():
-            return "does not fit"
+            return "send earlier entries"
         case Heartbeat(commit=commit):
             return f"committed up to {commit}"
         case VoteRequest(term=term, pre_vote=pre_vote):
-            return f"would you vote in term {term}?" if pre_vote else f"your vote in term {term}?"
+            return "would you vote for me?" if pre_vote else f"vote for me in term {term}"
         case VoteResponse(granted=granted):
             return "yes" if granted else "no"
         case SnapshotChunk(index=index):

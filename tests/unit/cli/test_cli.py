@@ -102,10 +102,11 @@ def test_no_node_reachable_is_exit_code_3(mynode: Mynode) -> None:
     address = f"127.0.0.1:{free_port()}"
     code, out, err = mynode("sql", address, "-c", "SELECT 1; SELECT 2")
     assert (code, out) == (3, "")
-    assert err == f"ERROR:  no node answers at {address} (SQLSTATE 08001)\n"
+    assert err.startswith(f"ERROR:  no node answers at {address} (SQLSTATE 08001)\nDETAIL:  ")
     code, out, _ = mynode("status", address)
     assert code == 3
     assert out.splitlines()[1].split() == [address, "unreachable"]
+    assert "refused" in out.splitlines()[2]
     assert mynode("bench", "read", address)[0] == 3
 
 

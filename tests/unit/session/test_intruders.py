@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextvars import copy_context
+
 import pytest
 
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterValueError, UndefinedObjectError
@@ -111,7 +113,7 @@ def test_a_password_cannot_take_minutes_to_check(eve: LocalSession) -> None:
 
 def test_the_log_of_slow_statements_runs_nothing(database: SessionDatabase, eve: LocalSession) -> None:
     eve.answer("ANALYZE SELECT count(*) FROM pg_class")
-    assert eve.session.explained(database.machine.view())[1] == []
+    assert copy_context().run(eve.session.explained, database.machine.view())[1] == []
 
 
 def test_grants_on_the_sequence_of_a_column(database: SessionDatabase, eve: LocalSession) -> None:

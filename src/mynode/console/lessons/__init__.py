@@ -34,7 +34,7 @@ LESSONS: Final[Mapping[str, Lesson]] = {
     ),
     "split-vote": Lesson("A split vote", "Two candidates at once, and why that ends well.", by_hand.split_vote),
     "figure-8": Lesson(
-        "A majority is not always enough", "Figure 8 of the Raft paper, with real nodes.", by_hand.figure_8
+        "A majority is not always enough", "The hardest case: Figure 8 of the Raft paper.", by_hand.figure_8
     ),
     "stale-read": Lesson(
         "A stale read that does not happen", "An old leader is asked for old data.", played(transactions.stale_read)
@@ -44,7 +44,7 @@ LESSONS: Final[Mapping[str, Lesson]] = {
     ),
     "retry": Lesson("A retry is applied once", "The answer is lost; was it written?", played(transactions.retry)),
     "snapshot": Lesson(
-        "A node was away for long", "The log that it needs is gone, so it gets a snapshot.", played(consensus.snapshot)
+        "A node was away too long", "The log that it needs is gone, so it gets a snapshot.", played(consensus.snapshot)
     ),
     "members": Lesson("A machine is replaced", "One node joins, and another leaves.", played(consensus.members)),
 }

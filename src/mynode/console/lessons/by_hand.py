@@ -131,10 +131,9 @@ def split_vote() -> str:
         continue
     invariant(Role.LEADER not in map(puppets.role, (1, 2, 3, 4)), "nobody wins")
     puppets.step(
-        "One is earlier",
-        "A term without a leader does no harm, except that it takes time. All wait again. But each waits for a time "
-        "that it has chosen at random, so it is unlikely that two end together again. This time node 1 is alone. It "
-        "begins another term, in which everyone has a vote again.",
+        "Random timers break the tie",
+        "A term without a leader only costs time. All nodes set their timers again, to random lengths, so another "
+        "tie is unlikely. This time node 1 is first. It starts the next term, in which everyone has a new vote.",
     )
     puppets.elect(1)
     puppets.settle()
@@ -149,17 +148,18 @@ def figure_8() -> str:
     puppets.away = {3, 4, 5}
     puppets.step(
         "Node 1 begins to write",
-        "Node 1 leads and gets a write. It reaches only node 2, then node 1 is cut off. Nobody has promised the client "
-        "anything yet.",
+        "This is the one exception to the rule that a majority of copies makes a write final. Keep your eye on "
+        "entry 2. Node 1 leads term 1 and puts a write there, but reaches only node 2. The client has no answer "
+        "yet.",
     )
     puppets.happen(1, Propose((Proposal(b"write", EntryKind.COMMAND, b"x"),)))
     puppets.settle()
     written, committed = puppets.last(1)
     puppets.away = {1, 2}
     puppets.step(
-        "Node 5 leads without knowing",
-        "Node 1 hears from nobody and gives up. Nodes 3, 4 and 5 are a majority, and none of them has the write. Node "
-        "5 wins, and puts an entry of its own at the same place in its log. Then it is cut off, too.",
+        "Node 5 writes a different entry 2",
+        "Nodes 3, 4 and 5 never saw the write. They are a majority, and elect node 5 for term 2. Like every new "
+        "leader, it adds an empty entry: its own entry 2. It is cut off before anyone gets a copy.",
     )
     puppets.give_up(1)
     puppets.elect(5)
@@ -169,23 +169,24 @@ def figure_8() -> str:
     puppets.away = {4, 5}
     puppets.step(
         "Node 1 returns",
-        "Node 1 is back, reaches nodes 2 and 3, and is elected again, in a new term.",
+        "Node 1 reaches nodes 2 and 3, which elect it for term 3. Its empty entry becomes entry 3.",
     )
     puppets.elect(1)
     puppets.step(
         "Three of five have it",
-        "It copies its old write to node 3. So nodes 1, 2 and 3 have the write now: a majority. Is it committed? Node "
-        "1 does not say so. It counts copies only for entries of its own term, and the write is from an earlier one.",
+        "Node 1 copies entry 2, the old write, to node 3. Now a majority has it, and yet it stays orange. A leader "
+        "counts copies only for entries of its own term, so the write becomes final only when a majority has entry "
+        "3 as well. Why so careful?",
     )
     while puppets.last(3)[0] < written or puppets.last(1)[0] < written:
         invariant(puppets.deliver(), "node 3 gets the write")
     invariant(puppets.last(1)[1] == committed, "the write is not committed")
     puppets.away = {1}
     puppets.step(
-        "Why it was right",
-        "Node 1 is cut off again, and node 5 returns. Its last entry is from a later term than those of nodes 3 and 4, "
-        "so they vote for it. It replaces the write by its own entry, on all nodes. If node 1 had told the client "
-        "that the write was safe, it would have been wrong.",
+        "The write is overwritten",
+        "Node 1 is cut off again, and node 5 returns. Voters compare logs by the term of the last entry, and 2 "
+        "beats 1, so nodes 3 and 4 elect node 5. Its entry 2 replaces the write. No promise is broken, because node "
+        "1 never told the client that the write was safe.",
     )
     puppets.elect(5)
     puppets.settle()

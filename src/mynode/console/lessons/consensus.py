@@ -25,28 +25,31 @@ async def election(stage: Stage) -> None:
     """How a leader is elected."""
     stage.step(
         "Nobody leads",
-        "Five nodes start. Each waits for a leader to report, for a time that it has chosen at random. Without a "
-        "leader, nothing can be written.",
+        "Five nodes each keep a copy of one database. The copies stay equal only if all make the same writes in the "
+        "same order, so one node must choose that order: the leader. At the start there is none. Each node sets a "
+        "timer to a random length, and waits.",
     )
     await stage.cluster.start_all()
     await stage.until(lambda: stage.has(Role.PRE_CANDIDATE))
     stage.step(
-        "One has waited long enough",
-        "The node whose time ends first asks the others: would you vote for me? Nothing is decided yet. A node that "
-        "still hears from a leader would say no, so one bad cable cannot disturb a working cluster.",
+        "The first timer runs out",
+        "That node asks the others: would you vote for me? This is only a poll, and the node is only a "
+        "pre-candidate. Nodes that still hear from a leader would say no, so one bad cable cannot disturb a working "
+        "cluster.",
     )
     await stage.until(lambda: stage.has(Role.CANDIDATE) or stage.has(Role.LEADER))
     stage.step(
         "It asks for votes",
-        "A majority would. So the node begins a new term, which is a number that only grows, and asks for real votes. "
-        "Each node has one vote in each term. It writes the vote to its disk before it answers, so it cannot vote "
-        "twice, even if it restarts.",
+        "A majority says yes, so the node starts a real election. Elections are numbered, and the number is called "
+        "the term. Each node has one vote per term. It writes its vote to disk before it answers, so it cannot vote "
+        "twice, even after a restart.",
     )
     await stage.until(lambda: stage.has(Role.LEADER))
     stage.step(
         "A majority decides",
-        "Three votes of five are enough. There cannot be a second leader in this term, because two majorities always "
-        "have a node in common. The leader's heartbeats now keep the others from standing for election.",
+        "Three votes of five are enough: only two are left for anyone else. The winner adds an empty entry to the "
+        "log, the list of all writes, to mark the start of its term. From now on it sends heartbeats, small "
+        "messages that reset the others' timers.",
     )
     await trio.sleep(0.25)
 
@@ -58,8 +61,8 @@ async def replication(stage: Stage) -> None:
     before = stage.commit(leader)
     stage.step(
         "A client writes",
-        f"A client sends an INSERT to node {other}, which does not lead. The node runs the statement on its own copy "
-        f"of the data, and sends the result to the leader, node {leader}.",
+        f"A client sends an INSERT to node {other}, a follower. The node works out which rows would change, but "
+        f"changes nothing yet. It sends this proposal to the leader, node {leader}.",
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(lambda: stage.run("INSERT INTO note VALUES (1, 'hello')", at=other))
@@ -67,15 +70,15 @@ async def replication(stage: Stage) -> None:
         await stage.until(lambda: nodes[leader].raft.status().last_index > before)
         stage.step(
             "The leader makes it an entry",
-            "The leader appends the write to its log and sends it to all others at once. Each writes it to its disk "
-            "first, and only then confirms it.",
+            "The leader gives the write the next number in its log, and sends this entry to all followers. Each "
+            "saves it to disk, and only then confirms it. Watch the new cell appear in each row.",
         )
         await stage.until(lambda: stage.commit(leader) > before)
         stage.step(
             "A majority has it",
-            "The leader's disk and two others have the entry. Now it is committed: whatever two nodes are lost, one "
-            "that remains still has it, and only such a node can win an election. The leader tells the others, and "
-            "each applies the entry to its tables, in the order of the log. The client gets its answer.",
+            "Three disks have the entry, so it is committed: final. Even if any two nodes are lost, one copy "
+            "remains, and its owner votes for nobody who lacks the entry. Each node now applies the write to its "
+            "tables, and the client gets its answer.",
         )
     await stage.until(lambda: all(stage.commit(node) > before for node in nodes))
     await trio.sleep(0.02)
@@ -86,22 +89,22 @@ async def lost_leader(stage: Stage) -> None:
     leader = await prepare(stage)
     stage.step(
         "The leader is killed",
-        f"Node {leader} ends in the middle of its work. The others do not know that. They only notice that no "
-        "heartbeat comes any more.",
+        f"Node {leader} dies without warning. The others notice only that it has gone silent, and their election "
+        "timers run out.",
     )
     stage.say(f"kill -9 of node {leader}")
     await stage.cluster.kill(leader)
     await stage.until(lambda: stage.has(Role.PRE_CANDIDATE))
     stage.step(
         "They elect another",
-        "Four of five nodes are left, and three votes are needed. Only a node whose log is at least as new as those "
-        "of its voters can win. So the new leader has every committed entry.",
+        "Four nodes are left, and three votes are needed. A node votes only for a candidate whose log is at least "
+        "as new as its own. Any three nodes include one that has every committed entry, so the winner has them too.",
     )
     new = await stage.cluster.leader()
     stage.step(
         "Writes continue",
-        f"Node {new} leads. The client's next write succeeds, without the lost node. The client itself had only to "
-        "wait for a moment.",
+        f"Node {new} leads, and the client's next write succeeds without the lost node. The client only had to wait "
+        "a moment.",
     )
     await stage.run("INSERT INTO note VALUES (1, 'still here')")
     await trio.sleep(0.05)
@@ -128,21 +131,21 @@ async def snapshot(stage: Stage) -> None:
         number += 1
     stage.step(
         "A node is away",
-        f"Node {away} is switched off, and the others have written a lot. A log cannot grow for ever: each node writes "
-        "its tables to disk from time to time. Then it deletes old entries, also if a node that is away for long "
-        "would need them.",
+        f"Node {away} is switched off, and the others have written a lot. A log cannot grow for ever, so from time "
+        f"to time each node saves its tables to disk and deletes old entries, even those that node {away} still "
+        "needs.",
     )
     await trio.sleep(0.1)
     stage.step(
         "It comes back",
-        f"Node {away} asks for the entries after its last one. They no longer exist.",
+        f"Node {away} needs the entries after its last one, but the leader has deleted them.",
     )
     await stage.cluster.start(away)
     await stage.until(lambda: away in stage.cluster.nodes and _gets_snapshot(stage, away))
     stage.step(
         "It gets a snapshot",
-        "So the leader sends its tables instead, in pieces. If the connection breaks, the next piece follows where "
-        "the last one ended.",
+        "So the leader sends a snapshot instead: a copy of its tables, in pieces. If the connection breaks, the "
+        "transfer continues where it stopped.",
     )
     await stage.until(lambda: not _gets_snapshot(stage, away))
     stage.step(
@@ -171,8 +174,8 @@ async def members(stage: Stage) -> None:
     await trio.sleep(0.1)
     stage.step(
         "It learns",
-        "An operator adds it. At first it is a learner: it gets the whole log, but has no vote. Otherwise an empty "
-        "node would count in majorities, and could not help them.",
+        "An operator adds it as a learner: it copies the log, but has no vote. With a vote, it would raise the "
+        "majority from three to four at once, long before it could confirm any new write.",
     )
     node = stage.cluster.nodes[leader]
     await node.change_members(MembershipChange(ChangeKind.ADD_LEARNER, 6, stage.cluster.address(6)))

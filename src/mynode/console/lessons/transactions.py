@@ -33,8 +33,9 @@ async def stale_read(stage: Stage) -> None:
     await trio.sleep(0.01)
     stage.step(
         "Someone asks the old leader",
-        f"Another client reads the row at node {old}, which has only the old value. In some databases it would get it. "
-        "Here the node first needs a majority that confirms its leader. Nobody does, so it answers with an error.",
+        f"Another client reads the row at node {old}, which has only the old value. Returning it would be a stale "
+        f"read. But before every read, a majority must confirm who leads. Node {old} cannot reach a majority, so the "
+        "client gets an error instead of old data.",
     )
     try:
         value = await stage.run("SELECT words FROM note WHERE id = 1", at=old)
@@ -90,8 +91,8 @@ async def write_skew(stage: Stage) -> None:
             invariant(False, "the second transaction is refused")
     stage.step(
         "One doctor stays",
-        "The program runs the transaction again, sees that one doctor is left, and lets Grace stay. With weaker "
-        "isolation, as most databases have by default, both would have gone.",
+        "The program runs the transaction again, sees that one doctor is left, and keeps Grace on call. With the "
+        "default settings of most databases, both would have gone home. That mistake is called write skew.",
     )
     invariant(await stage.run(count) == 1, "one doctor stays")
     await trio.sleep(0.02)

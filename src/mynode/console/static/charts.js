@@ -11,14 +11,16 @@ export class Chart {
     this.unit = unit;
     this.value = html("b", {}, "–");
     this.line = svg("polyline");
+    this.peak = html("small");
     const picture = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none" }, this.line);
-    root.append(html("figure", {}, html("figcaption", {}, title, " ", this.value), picture));
+    root.append(html("figure", {}, html("figcaption", {}, title, " ", this.value), picture, this.peak));
   }
 
   // Add the value of the last second; null if nothing was measured.
   add(value) {
     this.values = [...this.values, value].slice(-POINTS);
     const most = Math.max(...this.values, 1e-9);
+    this.peak.textContent = `last minute, peak ${most.toFixed(most < 10 ? 1 : 0)}`;
     const digits = value < 10 ? 1 : 0;
     this.value.textContent = value === null ? "–" : `${value.toFixed(digits)} ${this.unit}`;
     const points = this.values.map((each, place) => {

@@ -16,19 +16,24 @@ export const svg = (name, attributes = {}, ...children) =>
   make(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
 
 // Replaces only those children of `root` that look different now, so that nobody clicks on a button that has just gone.
-// What a handler does must therefore show in its element, for example in `value`.
+// What a handler does must therefore show in its element, for example in `value`. Focus and scrolling are kept.
 export function update(root, ...children) {
   children.forEach((child, place) => {
     const old = root.children[place];
     if (!old) root.append(child);
-    else if (old.outerHTML !== child.outerHTML) old.replaceWith(child);
+    else if (old.tagName === "DIV" && old.cloneNode().isEqualNode(child.cloneNode())) update(old, ...child.children);
+    else if (old.outerHTML !== child.outerHTML) {
+      const hadFocus = old === document.activeElement;
+      old.replaceWith(child);
+      if (hadFocus) child.focus();
+    }
   });
   while (root.children.length > children.length) root.lastElementChild.remove();
 }
 
 export const find = (id) => document.getElementById(id);
 
-// A handler for elements that are no buttons but act like ones: click, Enter and space.
+// A handler for elements that act like buttons: click, Enter and space.
 export const asButton = (action) => ({
   tabindex: 0,
   role: "button",
@@ -42,3 +47,10 @@ export const asButton = (action) => ({
 });
 
 export const number = (value) => value.toLocaleString("en");
+
+export function table(columns, rows) {
+  const cell = (value) => (value === null ? html("td", { class: "null" }, "null") : html("td", {}, value));
+  const head = html("thead", {}, html("tr", {}, ...columns.map((name) => html("th", {}, name))));
+  const body = html("tbody", {}, ...rows.map((row) => html("tr", {}, ...row.map(cell))));
+  return html("div", { class: "scroll", tabindex: 0 }, html("table", {}, head, body));
+}

@@ -2,7 +2,6 @@
 
 import { html, number } from "./dom.js";
 
-
 // How far an entry is on a node; "" if the node does not have it.
 export function progress(status, index) {
   if (index > status.last_log_index) return "";
@@ -12,7 +11,9 @@ export function progress(status, index) {
 }
 
 export class Logs {
+  // With few cells, there is room for a first row that numbers the entries.
   constructor(root, cells = 40) {
+    this.ruler = cells < 20 ? makeRow("entry", cells, "ruler") : null;
     this.root = root;
     this.length = cells;
     this.rows = new Map();
@@ -24,9 +25,10 @@ export class Logs {
     const numbers = nodes.map((node) => node.number).join();
     if (numbers !== this.numbers) {
       this.numbers = numbers;
-      this.rows = new Map(nodes.map((node) => [node.number, makeRow(node.number, this.length)]));
-      this.root.replaceChildren(...[...this.rows.values()].map((row) => row.element));
+      this.rows = new Map(nodes.map((node) => [node.number, makeRow(`node ${node.number}`, this.length)]));
+      this.root.replaceChildren(...[this.ruler, ...this.rows.values()].filter(Boolean).map((row) => row.element));
     }
+    this.ruler?.cells.forEach((cell, place) => (cell.textContent = end - this.length + 1 + place));
     for (const { number: of, status, terms } of nodes) {
       const row = this.rows.get(of);
       row.cells.forEach((cell, place) => {
@@ -37,15 +39,15 @@ export class Logs {
         if (cell.className !== `cell ${state}`) cell.className = `cell ${state}`;
       });
       const behind = status ? end - status.last_log_index : 0;
-      const words = !status ? "silent" : behind >= this.length ? `${number(behind)} behind` : number(status.last_log_index);
+      const words = !status ? "down" : behind >= this.length ? `${number(behind)} behind` : this.ruler ? "" : number(status.last_log_index);
       if (row.words.textContent !== words) row.words.textContent = words;
     }
   }
 }
 
-function makeRow(of, length) {
+function makeRow(of, length, kind = "") {
   const cells = Array.from({ length }, () => html("i", { class: "cell" }));
   const words = html("span", { class: "index" });
   const strip = html("span", { class: "strip", "aria-hidden": "true" }, ...cells);
-  return { cells, words, element: html("div", { class: "log" }, html("b", {}, of), strip, words) };
+  return { cells, words, element: html("div", { class: `log ${kind}` }, html("b", {}, of), strip, words) };
 }

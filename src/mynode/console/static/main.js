@@ -3,8 +3,10 @@
 import { listen } from "./api.js";
 import { Chart } from "./charts.js";
 import { find, number } from "./dom.js";
-import { Details } from "./faults.js";
+import { showDetails, showExperiments } from "./faults.js";
+import { Journal } from "./journal.js";
 import { Logs } from "./logs.js";
+import { showNodes, showOverview } from "./overview.js";
 import { showLessons } from "./replay.js";
 import { Ring, legend } from "./ring.js";
 import { SqlBox } from "./statements.js";
@@ -12,7 +14,9 @@ import { SqlBox } from "./statements.js";
 const nodes = new Map(); // by number: { number, address, status, error }
 const numbers = new Map(); // by address
 let faults = { killed: [], paused: [], full: [], cut: [], delayed: [] };
-let isBreakable = false;
+let session = { breakable: false, addresses: [] };
+let bank = {};
+let lastError = null;
 let selected = [];
 
 const ring = new Ring(find("ring"), (chosen) => {
@@ -21,8 +25,8 @@ const ring = new Ring(find("ring"), (chosen) => {
 });
 const logs = new Logs(find("logs"));
 const box = new SqlBox();
-const details = new Details(find("details"), find("bank"));
-const charts = [["Statements", "/s"], ["Their time", "ms"], ["Disk sync", "ms"]].map((each) => new Chart(find("charts"), ...each));
+const journal = new Journal(find("journal"));
+const charts = [["Statements", "/s"], ["Latency", "ms"], ["Disk sync", "ms"]].map((each) => new Chart(find("charts"), ...each));
 find("kinds").append(...legend());
 
 // The members, as the leader of the newest term sees them; all that are known if nobody leads.
@@ -30,17 +34,25 @@ function members() {
   const known = [...nodes.values()];
   const leaders = known.filter(({ status }) => status?.role === "leader").sort((a, b) => b.status.term - a.status.term);
   const listed = leaders.length && [leaders[0].number, ...leaders[0].status.peers.map((peer) => peer.node_id)];
-  return known.filter(({ number: of }) => !listed || listed.includes(of)).sort((a, b) => a.number - b.number);
+  return known
+    .filter(({ number: of }) => !listed || listed.includes(of))
+    .sort((a, b) => a.number - b.number)
+    .map((node) => ({
+      ...node,
+      isDown: !node.status || isIn(faults.paused, node.number) || isIn(faults.killed, node.number),
+      getsSnapshot: leaders[0]?.status.peers.some((peer) => peer.node_id === node.number && peer.state === "snapshot"),
+    }));
 }
 
 const isIn = (list, of) => list.some(([node]) => node === of);
 
-function stateOf({ number: of, status }) {
-  if (isIn(faults.killed, of)) return "killed";
-  if (isIn(faults.paused, of)) return "paused";
-  if (!status) return "silent";
-  if (status.disk_full) return "disk full";
-  return `term ${status.term}`;
+// The lines beside a node in the ring.
+function stateOf({ number: of, status, getsSnapshot, lease }) {
+  if (isIn(faults.killed, of)) return ["killed"];
+  if (isIn(faults.paused, of)) return ["paused"];
+  if (!status) return ["no answer"];
+  const special = status.disk_full ? " · disk full" : getsSnapshot ? " · snapshot" : lease ? " · lease" : "";
+  return [`term ${status.term}${special}`, `log ${number(status.last_log_index)}`, `applied ${number(status.applied_index)}`];
 }
 
 // Shows the newest state, at most ten times a second.
@@ -53,28 +65,34 @@ function show() {
 function showNow() {
   isPlanned = false;
   const all = members();
-  const shown = all.map((node) => ({
-    number: node.number,
-    role: node.status?.role ?? "",
-    state: stateOf(node),
-    isDown: !node.status || isIn(faults.paused, node.number),
-  }));
-  ring.show(shown, faults, selected);
+  const working = all.filter(({ isDown }) => !isDown);
+  const leader = leaderOf(all);
+  ring.show(all.map((node) => ({ ...node, role: node.isDown ? "down" : node.status.role, state: stateOf(node) })), faults, selected);
   logs.show(all);
-  box.offer(all.filter(({ address }) => address));
-  details.show(selected, selected.length === 1 ? nodes.get(selected[0]) : null, faults, isBreakable);
-  find("summary").textContent = summary(all);
+  box.offer(all.filter(({ address }) => session.addresses.includes(address)));
+  showDetails(selected, selected.length === 1 ? nodes.get(selected[0]) : null, faults, session.breakable);
+  showExperiments(leader, faults, bank);
+  if (!find("overview").hidden) showNodes(all);
+  if (!all.length) return summarize(lastError ? `No node answers: ${lastError}` : "Connecting …");
+  if (all.every(({ status, error }) => status || error)) journal.show(all, leader, faults);
+  summarize(`${leader ? `Node ${leader.number} leads` : "Nobody leads"}. ${working.length} of ${all.length} nodes are up.`);
 }
 
-function summary(all) {
-  const working = all.filter(({ status, number: of }) => status && !isIn(faults.paused, of));
-  const leader = working.filter(({ status }) => status.role === "leader").sort((a, b) => b.status.term - a.status.term)[0];
-  const followers = working.filter(({ status }) => leader && status.leader_id === leader.number);
-  const leads = 2 * followers.length > all.length ? `Node ${leader.number} leads term ${leader.status.term}` : "Nobody leads";
-  return `${leads}. ${working.length} of ${all.length} nodes work.`;
+// Screen readers read the summary aloud whenever it is set.
+function summarize(words) {
+  if (find("summary").textContent !== words) find("summary").textContent = words;
 }
 
-function take({ address, status, sent, totals, error }) {
+// The node that a majority follows. A leader that is cut off may not know yet that it has been replaced.
+function leaderOf(all) {
+  const voters = all.filter(({ status }) => status?.role !== "learner");
+  const working = voters.filter(({ isDown }) => !isDown);
+  const followers = (of) => working.filter(({ status }) => status.leader_id === of).length;
+  return working.find(({ number: of, status }) => status.role === "leader" && 2 * followers(of) > voters.length);
+}
+
+function take({ address, status, sent, totals, lease, error }) {
+  lastError = error;
   if (status) {
     numbers.set(address, status.node_id);
     for (const peer of status.peers) {
@@ -84,15 +102,21 @@ function take({ address, status, sent, totals, error }) {
     for (const [to, kind, count] of sent) ring.send(status.node_id, to, kind, count);
   }
   const of = numbers.get(address);
-  if (of !== undefined) nodes.set(of, { number: of, address, status: status ?? null, totals, error });
+  // A node can have two addresses, for example inside and outside a container. The first that works counts.
+  const known = nodes.get(of);
+  if (of !== undefined && (!known?.status || known.address === address)) {
+    nodes.set(of, { number: of, address, status: status ?? null, totals, lease, error });
+    if (status && !known?.status) showOverview();
+  }
   show();
 }
 
 listen(
   {
-    session: (session) => {
+    session: (now) => {
+      session = now;
       box.page = session.page;
-      isBreakable = session.breakable;
+      find("welcome").hidden = find("examples").hidden = !session.breakable;
       show();
     },
     node: take,
@@ -100,9 +124,12 @@ listen(
       faults = now;
       show();
     },
-    bank: (now) => details.showBank(now),
+    bank: (now) => {
+      bank = now;
+      show();
+    },
   },
-  () => (find("summary").textContent = "The console has stopped. This page connects again when it is back."),
+  () => summarize("The console has stopped. This page connects again when it is back."),
 );
 
 // Once a second, the charts get what all nodes together have done since. A node counts from its start.
@@ -127,9 +154,15 @@ addEventListener("unhandledrejection", ({ reason }) => {
 });
 
 function navigate() {
-  const place = location.hash.startsWith("#lessons") ? "lessons" : "cluster";
+  const places = ["cluster", "overview", "lessons"];
+  const place = places.find((each) => location.hash.startsWith(`#${each}`)) ?? "cluster";
   for (const link of document.querySelectorAll("nav a")) link.classList.toggle("here", link.hash === `#${place}`);
-  for (const part of ["cluster", "lessons"]) find(part).hidden = part !== place;
+  for (const part of places) find(part).hidden = part !== place;
+  find("summary").hidden = place === "lessons"; // It is about the real nodes, not those of the lesson.
+  find("glossary").hidden = place === "overview";
+  scrollTo(0, 0);
+  show();
+  showOverview();
   if (place === "lessons") showLessons(find("lessons"));
 }
 addEventListener("hashchange", navigate);

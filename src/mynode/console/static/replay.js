@@ -1,18 +1,19 @@
 // Replays a recording of simulated nodes, step by step; mynode/testing/recording.py describes the format.
 
-import { find, html } from "./dom.js";
+import { find, html, svg } from "./dom.js";
 import { Logs } from "./logs.js";
-import { Ring } from "./ring.js";
+import { Ring, legend } from "./ring.js";
 import { SpaceTime } from "./spacetime.js";
 
 const PLAY_MS = 3500;
 
 export class Replay {
-  constructor(root, title, text) {
+  // `following` is the next lesson, if there is one.
+  constructor(root, title, text, following) {
     this.records = text.split("\n").filter(Boolean).map((line) => JSON.parse(line));
     const titles = this.records.some((record) => record.step) ? "step" : "say";
     this.starts = this.records.flatMap((record, place) => (record[titles] ? [place] : []));
-    if (!this.starts.length) throw new Error("This file is no recording of `mynode simulate --record`.");
+    if (!this.starts.length) throw new Error("This file was not written by `mynode simulate --record`.");
     this.heading = html("h2");
     this.text = html("p", { class: "story" });
     this.count = html("span", { class: "hint" });
@@ -21,22 +22,38 @@ export class Replay {
       html("button", { onclick: () => this.show(this.step) }, "Play again"),
       html("button", { class: "main", onclick: () => this.show(this.step + 1) }, "Next"),
     ];
-    Object.assign(this, { back, next });
-    const [picture, logs, diagram] = [document.createElementNS("http://www.w3.org/2000/svg", "svg"), html("div"), html("div")];
-    picture.setAttribute("viewBox", "50 24 420 384");
-    picture.classList.add("ring");
+    const onward = html("a", { href: `#lessons/${following?.name ?? ""}` }, following ? `Next lesson: ${following.title}` : "All lessons");
+    Object.assign(this, { back, next, onward });
+    onkeydown = ({ key, altKey, metaKey }) => {
+      if (this.heading.offsetParent && !altKey && !metaKey) ({ ArrowLeft: back, ArrowRight: next })[key]?.click();
+    };
+    const [picture, logs, diagram] = [svg("svg", { class: "ring" }), html("div"), html("div", { class: "scroll" })];
+    const hint = (words) => html("p", { class: "hint" }, words);
     root.replaceChildren(
       html("p", {}, html("a", { href: "#lessons" }, "All lessons"), ` · ${title}`),
       html(
         "div",
         { class: "lesson" },
+        html(
+          "section",
+          {},
+          html("div", { "aria-live": "polite" }, this.heading, this.text),
+          html("div", { class: "row" }, back, next, again, this.count, onward),
+          logs,
+          hint("Each cell is an entry of the log, with the term in which it was written. Orange: on that node's disk. Blue: committed."),
+        ),
         html("section", {}, picture),
-        html("section", {}, this.heading, this.text, html("div", { class: "row" }, back, next, again, this.count), html("h3", {}, "Their logs"), logs, html("p", { class: "hint" }, "A cell is an entry, with the term in which it was written. Blue ones are committed.")),
-        html("section", { class: "wide" }, diagram, html("p", { class: "hint" }, "Time runs to the right. Long waits are drawn shorter than they were.")),
+        html(
+          "section",
+          { class: "wide" },
+          hint("The same step over time, from left to right. Slanted lines are messages, ✕ is a lost one, and the thick line is the leader. Long waits are shortened."),
+          diagram,
+          html("ul", { class: "legend" }, ...legend()),
+        ),
       ),
     );
-    this.ring = new Ring(picture, () => {});
-    this.logs = new Logs(logs, 14);
+    this.ring = new Ring(picture);
+    this.logs = new Logs(logs, 10);
     this.diagram = new SpaceTime(diagram);
     this.show(0);
   }
@@ -52,6 +69,7 @@ export class Replay {
     this.count.textContent = `${this.step + 1} of ${this.starts.length}`;
     this.back.disabled = this.step === 0;
     this.next.disabled = this.step === this.starts.length - 1;
+    this.onward.hidden = !this.next.disabled;
     this.nodes = new Map();
     this.cut = [];
     this.records.slice(0, start).forEach((record) => this.#take(record));
@@ -82,7 +100,7 @@ export class Replay {
       this.cut = record.cut;
     } else if (record.node) {
       const before = this.nodes.get(record.node);
-      this.nodes.set(record.node, { ...record, terms: terms(before, record) });
+      this.nodes.set(record.node, { ...record, terms: terms(before, record, [...this.nodes.values()]) });
     } else if (record.kind && flies) {
       this.ring.send(record.from, record.to, record.kind, 1, record.arrives === null);
     }
@@ -91,7 +109,7 @@ export class Replay {
   #showNodes() {
     const all = [...this.nodes.values()].sort((a, b) => a.node - b.node);
     this.ring.show(
-      all.map(({ node, role, term }) => ({ number: node, role, state: role === "down" ? "" : `term ${term}`, isDown: role === "down" })),
+      all.map(({ node, role, term }) => ({ number: node, role, state: role === "down" ? [] : [`term ${term}`], isDown: role === "down" })),
       { cut: this.cut, delayed: [] },
     );
     this.logs.show(all.map(({ node, last, durable, commit, terms: of }) => ({
@@ -103,9 +121,11 @@ export class Replay {
 }
 
 // The term of each entry of a node's log, as far as its states tell: a new last entry may replace older ones.
-function terms(before, { last, last_term: term }) {
+function terms(before, { last, last_term: term }, nodes) {
   if (last === undefined) return before?.terms ?? [];
-  const known = (before?.terms ?? []).slice(0, last);
+  // Two logs with the same entry are equal up to it (the Log Matching Property).
+  const source = nodes.find((node) => node.terms[last - 1] === term) ?? before;
+  const known = (source?.terms ?? []).slice(0, last);
   while (known.length < last) known.push(term);
   if (known[last - 1] !== term) known[last - 1] = term;
   return known;
@@ -119,8 +139,10 @@ export async function showLessons(root) {
   if (lesson) {
     root.replaceChildren(html("p", { class: "hint" }, "Five nodes are playing this lesson …"));
     const answer = await fetch(`/api/lessons/${name}`);
-    if (answer.ok) new Replay(root, lesson.title, await answer.text());
-    else root.replaceChildren(html("p", { class: "wrong" }, (await answer.json()).error));
+    const text = await answer.text();
+    if (location.hash !== `#lessons/${name}`) return;
+    if (answer.ok) new Replay(root, lesson.title, text, lessons[lessons.indexOf(lesson) + 1]);
+    else root.replaceChildren(html("p", { class: "wrong" }, text));
     return;
   }
   const open = async (event) => {
@@ -133,7 +155,7 @@ export async function showLessons(root) {
   };
   root.replaceChildren(
     html("h2", {}, "Ten lessons"),
-    html("p", { class: "hint" }, "Each is played by MyNode's own code in virtual time, and shown step by step."),
+    html("p", { class: "hint" }, "Begin with the first three: they need no prior knowledge. MyNode's own code plays each lesson on simulated nodes."),
     html("ol", { class: "cards" }, ...lessons.map((each) =>
       html("li", {}, html("a", { href: `#lessons/${each.name}` }, html("b", {}, each.title), html("span", {}, each.about))),
     )),

@@ -2,8 +2,8 @@
 
 import { asButton, html, svg } from "./dom.js";
 
-const CENTRE = { x: 260, y: 218 };
 const RADIUS = 150;
+const LINE = 13;
 const NODE_RADIUS = 36;
 const FLIGHT_MS = 900;
 const MAX_FLIGHTS = 30;
@@ -11,8 +11,8 @@ const MAX_FLIGHTS = 30;
 // Which messages belong together, and whether most of them are left out because they never stop.
 export const KINDS = {
   entries: { words: "log entries", classes: ["AppendRequest", "ForwardProposals"] },
-  answer: { words: "acknowledgements", classes: ["AppendResponse"] },
-  vote: { words: "elections", classes: ["VoteRequest", "VoteResponse", "TimeoutNow"] },
+  answer: { words: "confirmations", classes: ["AppendResponse"] },
+  vote: { words: "votes", classes: ["VoteRequest", "VoteResponse", "TimeoutNow"] },
   read: { words: "reads", classes: ["ReadIndexRequest", "ReadIndexResponse"] },
   snapshot: { words: "snapshots", classes: ["SnapshotChunk", "SnapshotResponse"] },
   heartbeat: { words: "heartbeats", classes: ["Heartbeat", "HeartbeatResponse"], share: 0.15 },
@@ -25,7 +25,7 @@ export const legend = () =>
   Object.entries(KINDS).map(([kind, { words }]) => html("li", {}, html("i", { class: `dot ${kind}` }), words));
 
 export class Ring {
-  // `select` is called with the numbers of a node or of both ends of a link.
+  // `select`, if given, is called with the numbers of a node or of both ends of a link.
   constructor(root, select) {
     this.select = select;
     this.places = new Map();
@@ -33,43 +33,61 @@ export class Ring {
     this.links = svg("g");
     this.flights = svg("g", { "aria-hidden": "true" });
     this.nodes = svg("g");
+    this.root = root;
     root.replaceChildren(this.links, this.flights, this.nodes);
   }
 
-  // Each node has `number`, `role`, `state` (words below it) and `isDown`. `faults` is what `Faults.report` returns.
+  // Each node has `number`, `role`, `state` (up to three lines beside it) and `isDown`. `faults` is what `Faults.report` returns.
   show(nodes, faults, selected = []) {
-    const picture = JSON.stringify([nodes, faults, selected]);
-    if (picture === this.picture) return;
+    const picture = JSON.stringify([nodes.map(({ number, role }) => [number, role]), faults, selected]);
+    if (picture !== this.picture) this.#draw(nodes, faults, selected);
     this.picture = picture;
+    // Numbers change all the time. A node that was drawn anew for that would lose the click on it.
+    nodes.forEach(({ state }, place) =>
+      this.nodes.children[place].querySelectorAll(".state").forEach((line, row) => {
+        const words = state[line.classList.contains("above") ? row - 3 + state.length : row] ?? "";
+        if (line.textContent !== words) line.textContent = words;
+      }),
+    );
+  }
+
+  #draw(nodes, faults, selected) {
     nodes.forEach(({ number }, place) => {
       const angle = (2 * Math.PI * place) / nodes.length - Math.PI / 2;
-      this.places.set(number, { x: CENTRE.x + RADIUS * Math.cos(angle), y: CENTRE.y + RADIUS * Math.sin(angle) });
+      this.places.set(number, { x: RADIUS * Math.cos(angle), y: RADIUS * Math.sin(angle) });
     });
+    const lowest = Math.max(0, ...nodes.map(({ number }) => this.places.get(number).y));
+    this.root.setAttribute("viewBox", `-215 -192 430 ${192 + lowest + NODE_RADIUS + 3 * LINE + 8}`);
     const focused = document.activeElement?.dataset?.key;
     const pairs = nodes.flatMap((a, place) => nodes.slice(place + 1).map((b) => [a.number, b.number]));
     this.links.replaceChildren(...pairs.map((pair) => this.#link(pair, faults, selected)));
     this.nodes.replaceChildren(...nodes.map((node) => this.#node(node, selected)));
     this.cut = new Set(faults.cut.map(String));
     this.down = new Set(nodes.filter((node) => node.isDown).map((node) => node.number));
-    if (focused) this.nodes.parentNode.querySelector(`[data-key="${focused}"]`)?.focus();
+    if (focused) this.root.querySelector(`[data-key="${focused}"]`)?.focus();
   }
 
-  #node({ number, role, state, isDown }, selected) {
+  #node({ number, role, isDown }, selected) {
     const { x, y } = this.places.get(number);
+    // The lines stand outside the ring, where no link crosses them.
+    const [side, left, top] =
+      y > 0 ? ["below", 0, NODE_RADIUS + LINE + 2]
+      : Math.abs(x) < 1 ? ["beside", NODE_RADIUS + 9, -2 * LINE + 2]
+      : ["above", Math.sign(x) * 16, -NODE_RADIUS - 2 * LINE - 7];
     const isSelected = selected.length === 1 && selected[0] === number;
     return svg(
       "g",
       {
         class: `node ${isDown ? "down" : role} ${isSelected ? "selected" : ""}`,
         transform: `translate(${x} ${y})`,
-        "aria-label": `Node ${number}: ${role}, ${state}`,
+        "aria-label": `Node ${number}: ${role}`,
         "data-key": number,
-        ...asButton(() => this.select([number])),
+        ...(this.select && asButton(() => this.select([number]))),
       },
       svg("circle", { r: NODE_RADIUS }),
       svg("text", { class: "number", y: 1 }, number),
       svg("text", { class: "role", y: 19 }, role),
-      svg("text", { class: "state", y: NODE_RADIUS + 16 }, state),
+      ...[0, 1, 2].map((row) => svg("text", { class: `state ${side}`, x: left, y: top + row * LINE })),
     );
   }
 
@@ -80,14 +98,14 @@ export class Ring {
     const [there, back] = [isCut(a, b), isCut(b, a)];
     const isSelected = selected.length === 2 && selected.includes(a) && selected.includes(b);
     const line = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
-    const words = there && back ? "✕" : there ? `${a} ✕ ${b}` : back ? `${b} ✕ ${a}` : late.length ? `${late[0][2]} ms` : "";
+    const words = there && back ? "✕" : there ? `${a} → ${b} cut` : back ? `${b} → ${a} cut` : late.length ? `${late[0][2]} ms` : "";
     return svg(
       "g",
       {
         class: `link ${there || back ? "cut" : late.length ? "late" : ""} ${isSelected ? "selected" : ""}`,
         "aria-label": `Link between node ${a} and node ${b} ${words}`,
         "data-key": `${a}-${b}`,
-        ...asButton(() => this.select([a, b])),
+        ...(this.select && asButton(() => this.select([a, b]))),
       },
       svg("line", { class: "target", ...line }),
       svg("line", line),
@@ -99,7 +117,7 @@ export class Ring {
   send(from, to, className, count, isLost = this.cut.has(`${from},${to}`) || this.down.has(to)) {
     const kind = KIND_OF[className];
     const share = KINDS[kind]?.share ?? 1;
-    if (!this.places.has(from) || !this.places.has(to) || document.hidden || Math.random() > share) return;
+    if (!this.places.has(from) || !this.places.has(to) || document.hidden || !this.root.clientWidth || Math.random() > share) return;
     if (!kind || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
     if (this.flights.childElementCount < MAX_FLIGHTS) this.#fly(from, to, kind, count, isLost);
   }

@@ -3,9 +3,10 @@
 import { html, svg } from "./dom.js";
 import { KIND_OF } from "./ring.js";
 
-const [LEFT, TOP, ROW] = [58, 46, 44];
+const [LEFT, TOP, ROW] = [58, 46, 40];
 const MAX_MESSAGES = 400;
-const MAX_WORDS = 16;
+const CHAR_WIDTH = 6.5;
+const isBeat = ({ kind }) => KIND_OF[kind] === "heartbeat" || !KIND_OF[kind];
 
 export class SpaceTime {
   constructor(root) {
@@ -14,9 +15,10 @@ export class SpaceTime {
 
   // Draw what happened in one step. `before` has the nodes' states at its beginning, by number.
   draw(records, before, nodes) {
-    this.width = Math.max(320, Math.min(this.root.clientWidth, 1300));
+    this.width = Math.max(640, Math.min(this.root.clientWidth, 1300));
     this.height = TOP + ROW * nodes.length;
     this.#scale(records);
+    this.labels = [];
     const y = (node) => TOP + ROW * (nodes.indexOf(node) + 0.4);
     const messages = chosen(records.filter((record) => record.kind));
     this.cover = svg("rect", { class: "future", y: 0, width: this.width, height: this.height });
@@ -26,8 +28,8 @@ export class SpaceTime {
         { class: "spacetime", width: this.width, height: this.height, role: "img", "aria-label": "Messages over time" },
         ...nodes.flatMap((node) => this.#lane(node, y(node), records, before.get(node))),
         ...messages.flatMap((message) => this.#message(message, y)),
-        ...(messages.length <= MAX_WORDS ? this.#words(messages, y) : []),
-        ...notes(records).map((note, place) => this.#note(note, place, y)),
+        ...this.#words(messages.filter((message) => !isBeat(message)), y),
+        ...notes(records).flatMap((note) => this.#note(note, y)),
         this.cover,
       ),
     );
@@ -70,33 +72,34 @@ export class SpaceTime {
       const place = `${arrives} ${to}`;
       if (words && arrives !== null) said.set(place, { to, arrives, words: new Set([...(said.get(place)?.words ?? []), words]) });
     }
-    return [...said.values()].map(({ to, arrives, words }) => {
-      const x = this.x(arrives);
-      const isAtEnd = x > 0.85 * this.width;
-      return svg("text", { class: "words", x: isAtEnd ? x - 6 : x + 6, y: y(to) - 7, "text-anchor": isAtEnd ? "end" : "start" }, [...words].join(", "));
-    });
+    return [...said.values()].map(({ to, arrives, words }) => this.#label([...words].join(" / "), this.x(arrives) + 6, [y(to) - 7, y(to) + 15]));
+  }
+
+  // Words on the first of these lines where they cover no others; null if there is no room.
+  #label(words, wanted, lines) {
+    const width = CHAR_WIDTH * words.length;
+    const x = Math.min(wanted, this.width - width);
+    const y = lines.find((line) => !this.labels.some((other) => other.y === line && other.x < x + width && x < other.end));
+    if (y === undefined) return null;
+    this.labels.push({ x, y, end: x + width });
+    return svg("text", { class: "words", x, y }, words);
   }
 
   #message({ t, from, to, kind, words, arrives }, y) {
     const group = KIND_OF[kind] ?? "other";
     const isLost = arrives === null;
     const [x1, y1] = [this.x(t), y(from)];
-    const [x2, y2] = isLost ? [x1 + 14, (y1 + y(to)) / 2] : [this.x(arrives), y(to)];
+    const [x2, y2] = isLost ? [x1 + 14, y(to) + (Math.sign(y1 - y(to)) * ROW) / 3] : [this.x(arrives), y(to)];
     const line = svg("line", { class: `way ${group} ${isLost ? "lost" : ""}`, x1, y1, x2, y2 }, svg("title", {}, `${kind}: ${words}`));
     const end = svg("circle", { class: `dot ${group}`, cx: x2, cy: y2, r: isLost ? 0 : 3 });
     return [line, end, ...(isLost ? [svg("text", { class: "cross", x: x2 - 4, y: y2 + 5 }, "✕")] : [])];
   }
 
-  #note({ t, words, at }, place, y) {
+  #note({ t, words, at }, y) {
     const x = this.x(t);
-    const line = 13 + (place % 2) * 15;
-    const isAtEnd = x > 0.6 * this.width;
-    return svg(
-      "g",
-      { class: "note" },
-      svg("line", { x1: x, x2: x, y1: line + 4, y2: at ? y(at) : this.height }),
-      svg("text", { x: isAtEnd ? x + 4 : x - 4, y: line, "text-anchor": isAtEnd ? "end" : "start" }, words),
-    );
+    const label = this.#label(words, x - 4, [12, 26, 40]);
+    if (!label) return [];
+    return [svg("line", { class: "note", x1: x, x2: x, y1: Number(label.getAttribute("y")) + 4, y2: at ? y(at) : this.height }), label];
   }
 }
 
@@ -109,7 +112,6 @@ const notes = (records) =>
 
 // All messages, or a fair choice of them if there are too many. Heartbeats go first.
 function chosen(messages) {
-  const isBeat = ({ kind }) => KIND_OF[kind] === "heartbeat" || !KIND_OF[kind];
   const rest = messages.length > MAX_MESSAGES ? messages.filter((message) => !isBeat(message)) : messages;
   const share = Math.ceil(rest.length / MAX_MESSAGES);
   return rest.filter((_, place) => place % share === 0);

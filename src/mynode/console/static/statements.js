@@ -1,23 +1,19 @@
 // The SQL box: runs statements, and shows their results and their ways through the cluster.
 
 import { post } from "./api.js";
-import { find, html, number } from "./dom.js";
+import { find, html, number, table } from "./dom.js";
 import { timeline } from "./timeline.js";
 
 const EXAMPLES = {
-  "create a table": "CREATE TABLE IF NOT EXISTS city (name TEXT PRIMARY KEY, visits INTEGER NOT NULL)",
-  "write": "INSERT INTO city VALUES ('Lisbon', 1)\nON CONFLICT (name) DO UPDATE SET visits = city.visits + 1",
-  "read": "SELECT * FROM city",
-  "tables": "SELECT relname AS name, pg_size_pretty(pg_total_relation_size(c.oid)) AS size\nFROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace\nWHERE relkind = 'r' AND nspname = 'public' ORDER BY relname",
-  "sessions": "SELECT pid, usename, state, query FROM pg_stat_activity",
-  "slow statements": "SELECT calls, round(mean_exec_time::numeric, 1) AS mean_ms, query FROM pg_stat_statements\nORDER BY total_exec_time DESC LIMIT 10",
+  "1. create a table": "CREATE TABLE IF NOT EXISTS city (name TEXT PRIMARY KEY, visits INTEGER NOT NULL)",
+  "2. write": "INSERT INTO city VALUES ('Lisbon', 1)\nON CONFLICT (name) DO UPDATE SET visits = city.visits + 1",
+  "3. read": "SELECT * FROM city",
 };
 
 export class SqlBox {
   constructor() {
     this.page = null;
     this.text = find("statement");
-    this.text.value = EXAMPLES["create a table"];
     find("examples").append(
       ...Object.entries(EXAMPLES).map(([name, sql]) =>
         html("button", { type: "button", class: "example", onclick: () => this.run(sql) }, name),
@@ -66,23 +62,9 @@ export class SqlBox {
     return [
       again,
       ...notices.map((notice) => html("p", { class: "hint" }, notice)),
-      columns.length ? table(columns, rows) : null,
+      columns.length ? table(columns.map(({ name }) => name), rows) : null,
       more,
       html("details", { open: "" }, html("summary", {}, `${tag} in ${ms.toFixed(1)} ms`), trace?.length ? timeline(trace, room) : ""),
     ].filter(Boolean);
   }
-}
-
-function table(columns, rows) {
-  const cell = (value) => (value === null ? html("td", { class: "null" }, "null") : html("td", {}, value));
-  return html(
-    "div",
-    { class: "scroll" },
-    html(
-      "table",
-      {},
-      html("thead", {}, html("tr", {}, ...columns.map(({ name }) => html("th", {}, name)))),
-      html("tbody", {}, ...rows.map((row) => html("tr", {}, ...row.map(cell)))),
-    ),
-  );
 }

@@ -10,7 +10,7 @@ const REPLY_AT = 0.8;
 
 // `steps` are objects with ms, node, step, sentence, chapter and function; see console/statements.py.
 export function timeline(steps, roomWidth) {
-  const WIDTH = Math.min(roomWidth, 1150);
+  const WIDTH = Math.max(320, Math.min(roomWidth, 1150));
   const last = steps.at(-1).ms;
   const reply = steps.find((step) => step.step === "answered")?.ms ?? last;
   const rest = Math.max(last - reply, 0.001);
@@ -23,7 +23,7 @@ export function timeline(steps, roomWidth) {
   const later = last > reply ? [laterPart(x(reply) + 8, WIDTH, height)] : [];
   const picture = svg(
     "svg",
-    { width: WIDTH, height, role: "img", "aria-label": "When each node did its part" },
+    { width: WIDTH, viewBox: `0 0 ${WIDTH} ${height}`, role: "img", "aria-label": "When each node did its part" },
     ...later,
     ...nodes.map((node) => lane(node, y(node))),
     ...messages(steps).map(([from, to]) =>
@@ -48,14 +48,15 @@ const laterPart = (x, WIDTH, height) =>
     "g",
     { class: "later" },
     svg("rect", { x, y: 0, width: WIDTH - x, height }),
-    svg("text", { x: x + 8, y: 14 }, "after the reply"),
+    svg("text", { x: x + 8, y: 14 }, WIDTH > 600 ? "after the reply" : "later"),
   );
 
 // Pairs of steps between which a message must have travelled. The leader is the first that appends the entry.
 function messages(steps) {
   const all = (kind) => steps.filter((step) => step.step === kind);
   const [appended, committed] = [all("appended"), all("committed")];
-  const leader = appended[0]?.node;
+  if (!appended.length) return [];
+  const leader = appended[0].node;
   const isElsewhere = (step) => step.node !== leader;
   const proposed = all("proposed").filter(isElsewhere).map((step) => [step, appended[0]]);
   const sent = appended.filter(isElsewhere).map((step) => [appended[0], step]);
@@ -85,7 +86,7 @@ function explanations(steps, nodes, picture) {
       { onmouseenter: highlight(true), onmouseleave: highlight(false) },
       html("b", {}, html("i", { class: `mark ${kind}` }), kind),
       ...nodes.map((node) => html("span", { class: "time" }, timeAt(node))),
-      html("span", { class: "meaning" }, sentence, " ", html("a", { href: `/architecture/${chapter}`, target: "_blank" }, "Read more"), " ", html("code", {}, code)),
+      html("span", { class: "meaning" }, sentence, " ", html("a", { href: `/architecture/${chapter}`, target: "_blank" }, "Read\u00a0more"), " ", html("code", {}, code)),
     );
   }));
 }

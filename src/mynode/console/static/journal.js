@@ -1,0 +1,50 @@
+// Says in sentences what happens in the cluster: an election is over before the eye has found it.
+
+import { html } from "./dom.js";
+
+const KEPT = 30;
+
+export class Journal {
+  constructor(root) {
+    this.root = root;
+    this.facts = new Map();
+  }
+
+  // Writes a line for each fact that is new, and for each that has ended. `leader` is undefined if nobody leads.
+  show(nodes, leader, faults) {
+    const now = new Map(facts(nodes, leader, faults).map(([begins, lesson, ends]) => [begins, { lesson, ends }]));
+    for (const [begins, { ends }] of this.facts) if (ends && !now.has(begins)) this.#write(ends);
+    for (const [begins, { lesson }] of now) if (!this.facts.has(begins)) this.#write(begins, lesson);
+    this.facts = now;
+  }
+
+  #write(sentence, lesson) {
+    const link = lesson ? html("a", { href: `#lessons/${lesson}` }, "Lesson") : null;
+    this.root.prepend(html("li", {}, html("time", {}, new Date().toLocaleTimeString("en-GB")), html("span", {}, sentence, " ", link)));
+    this.root.children[KEPT]?.remove();
+  }
+}
+
+// Each fact has a sentence for its beginning, a lesson that explains it, and a sentence for its end.
+function facts(nodes, leader, faults) {
+  const found = [];
+  if (faults.cut.length) found.push(["Links are cut. A node cannot tell a cut link from a dead node.", "stale-read", "All links work again."]);
+  for (const { number, status, isDown, getsSnapshot } of nodes) {
+    const node = `Node ${number}`;
+    if (isDown) found.push([`${node} does not answer.`, "lost-leader", `${node} is back. The leader sends it any entries that it missed.`]);
+    else if (status.role.endsWith("candidate")) found.push([`${node} hears from no leader, so it asks the others for their votes.`, "election"]);
+    else if (status.role === "learner") found.push([`${node} is joining: it copies the log, but has no vote yet.`, "members"]);
+    if (getsSnapshot) found.push([`${node} is too far behind for the log, so it gets a copy of all tables.`, "snapshot"]);
+    if (status?.disk_full) found.push([`${node} has a full disk, so it cannot store new entries.`]);
+  }
+  const voters = nodes.filter(({ status }) => status?.role !== "learner");
+  const majority = Math.floor(voters.length / 2) + 1;
+  if (leader) {
+    found.push([`Node ${leader.number} won the election for term ${leader.status.term}: at least ${majority} of ${voters.length} nodes voted for it.`, "election"]);
+  } else if (voters.filter(({ isDown }) => !isDown).length < majority) {
+    found.push([`Fewer than ${majority} of ${voters.length} nodes are left. They refuse reads and writes, because the others might have newer data.`, "stale-read"]);
+  } else {
+    found.push(["No leader has a majority. Statements wait for an election."]);
+  }
+  return found;
+}

@@ -1,0 +1,117 @@
+"""Sends the traces of statements (`session.tracing`) to an OpenTelemetry collector, by OTLP/HTTP in JSON.
+
+Each statement is a span. Each step is a child span on its node, from that node's step before. If the statement has a
+comment `/*traceparent='00-…'*/`, as sqlcommenter writes it, it becomes a part of that trace.
+
+Statements never wait for the collector: if it is slow or down, their traces are dropped, with a warning.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from http.client import HTTPException
+from secrets import token_hex
+from typing import Final, TypeAlias
+from urllib.request import Request, urlopen
+
+import structlog
+import trio
+
+from mynode.actors.mailbox import Inbox
+from mynode.actors.ports import NodeIdentity
+from mynode.actors.tracer import TRACES_KEPT, Tracer
+from mynode.base.ids import NodeId
+from mynode.base.seldom import Seldom
+from mynode.session.standing import Standings
+from mynode.session.tracing import EXPLANATIONS, Mark, Point, Trace
+
+log = structlog.get_logger(__name__)
+
+Json: TypeAlias = dict[str, object]
+
+TIMEOUT_S: Final = 5
+_INTERNAL, _SERVER = 1, 2
+_ERROR: Final = 2
+_PARENT: Final = re.compile(r"traceparent='00-([0-9a-f]{32})-([0-9a-f]{16})-")
+_COMMENT_CHARS: Final = 1_000
+"""The comment is looked for only this close to the end of the statement."""
+
+
+async def export_spans(url: str, identity: NodeIdentity, standings: Standings, tracer: Tracer) -> None:
+    """Post the traces of this node's sessions to `url`, until cancelled."""
+    waiting: Inbox[tuple[Trace, Json]] = Inbox(TRACES_KEPT)
+    seldom = Seldom()
+
+    def warn(reason: str) -> None:
+        if (left_out := seldom.due("dropped")) is not None:
+            log.warning("traces dropped", reason=reason, **left_out)
+
+    def take(trace: Trace, sql: str) -> None:
+        if not waiting.post((trace, _root(sql, standings.statistics.counts_of(sql).text, trace.sqlstate))):
+            warn("the collector is too slow")
+
+    async def collect(trace: Trace, root: Json, spans: dict[NodeId, list[Json]]) -> None:
+        for node, span in _spans(root, trace.marks(await tracer.collect(trace.proposals)), identity.node_id):
+            spans.setdefault(node, []).append(span)
+
+    standings.traced = take
+    while True:
+        spans: dict[NodeId, list[Json]] = {}
+        async with trio.open_nursery() as nursery:
+            for trace, root in await waiting.drain():
+                nursery.start_soon(collect, trace, root, spans)
+        try:
+            await trio.to_thread.run_sync(_post, url, identity.cluster_id, spans, abandon_on_cancel=True)
+        except (OSError, HTTPException, ValueError) as error:
+            warn(str(error))
+
+
+def _root(sql: str, without_literals: str, sqlstate: str | None) -> Json:
+    """The span of a statement, without its times."""
+    parent = _PARENT.search(sql[-_COMMENT_CHARS:])
+    about = {"db.system.name": "mynode", "db.query.text": without_literals}
+    return {
+        "traceId": token_hex(16) if parent is None else parent[1],
+        "parentSpanId": "" if parent is None else parent[2],
+        "spanId": token_hex(8),
+        "name": without_literals.partition(" ")[0].upper(),
+        "kind": _SERVER,
+        "attributes": _attributes(about if sqlstate is None else about | {"db.response.status_code": sqlstate}),
+        "status": {} if sqlstate is None else {"code": _ERROR},
+    }
+
+
+def _spans(root: Json, marks: Sequence[Mark], here: NodeId) -> Iterator[tuple[NodeId, Json]]:
+    own = [mark.at_us for mark in marks if mark.node == here]
+    yield here, root | _times(own[0], own[-1])
+    child = {"traceId": root["traceId"], "parentSpanId": root["spanId"], "kind": _INTERNAL}
+    before: dict[NodeId, int] = {}
+    for mark in marks:
+        if mark.point is not Point.RECEIVED:
+            about = _attributes({"code.function.name": EXPLANATIONS[mark.point].function})
+            step: Json = {"spanId": token_hex(8), "name": mark.point.name.lower(), "attributes": about}
+            yield mark.node, child | step | _times(before.get(mark.node, mark.at_us), mark.at_us)
+        before[mark.node] = mark.at_us
+
+
+def _times(start_us: int, end_us: int) -> Json:
+    return {"startTimeUnixNano": str(1_000 * start_us), "endTimeUnixNano": str(1_000 * end_us)}
+
+
+def _attributes(texts: dict[str, str]) -> list[Json]:
+    return [{"key": key, "value": {"stringValue": text}} for key, text in texts.items()]
+
+
+def _post(url: str, cluster_id: str, spans: dict[NodeId, list[Json]]) -> None:
+    service = {"service.name": "mynode", "service.namespace": cluster_id}
+    resources = [
+        {
+            "resource": {"attributes": _attributes(service | {"service.instance.id": f"node-{node}"})},
+            "scopeSpans": [{"scope": {"name": "mynode"}, "spans": of_node}],
+        }
+        for node, of_node in spans.items()
+    ]
+    body = json.dumps({"resourceSpans": resources}).encode()
+    urlopen(Request(url, body, {"Content-Type": "application/json"}), timeout=TIMEOUT_S).close()
