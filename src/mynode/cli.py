@@ -154,7 +154,7 @@ def _with_access(command: Callable[..., None]) -> Callable[..., None]:
         access = {name: str(value) for name in _ACCESS if (value := given.pop(name))}
         if "password" in access:
             access["password"] = getpass()
-        if access:
+        if access and not given.get("embedded"):
             addresses = [f"{_joined(addresses)}?{urlencode(access)}"]
         command(addresses=addresses, **given)
 

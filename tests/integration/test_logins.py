@@ -216,7 +216,7 @@ async def test_a_user_postgres_that_is_dropped_during_its_login(node: Node, tran
         await door.name_of(caller, "postgres", verifier)
 
 
-async def test_a_restarted_node_does_not_trust_the_roles_of_its_checkpoint() -> None:
+async def test_a_restarted_node_does_not_trust_its_old_roles() -> None:
     class Restarted(ScriptedNode):
         async def roles(self, *, fresh: bool) -> Roles:
             if fresh:

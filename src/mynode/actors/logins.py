@@ -10,8 +10,8 @@ The second rule is for the first minutes of a cluster. It ends as soon as the su
 `authentication` can also end it earlier, or bring it back if that password is lost. With `insecure = true`, the rule
 includes clients on other machines.
 
-After a restart, a node knows only the roles of its last checkpoint, in which the superuser may have an old password or
-none. So until it has caught up once, it admits clients only to monitoring.
+A node that was down may know an old password of the superuser, or none.
+So until it has caught up once, it admits clients only to monitoring.
 
 A wrong password costs a second. A user that does not exist looks like one with another password.
 """
@@ -46,8 +46,8 @@ FAILURE_S: Final = 1.0
 """How long a client waits for the answer to a wrong password."""
 FRESH_ROLES_S: Final = 2.0
 """How long a login waits for a quorum before it uses the roles that this node knows."""
-CATCHING_UP_S: Final = 5.0
-"""How long a login waits for a node that has just started."""
+CATCHING_UP_S: Final = 4.0
+"""How long a login waits for a node that has just started; shorter than MyNode's clients wait."""
 _LOGGED_CHARS: Final = 63
 
 

@@ -26,9 +26,9 @@ from typing import Final, TypeVar
 from uuid import uuid4
 
 import hypercorn.trio
+import msgspec
 import trio
 from hypercorn.config import Config
-from pydantic import TypeAdapter, ValidationError
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.requests import Request
@@ -57,7 +57,7 @@ from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_transfer
 from mynode.trio import connect
 
-T = TypeVar("T")
+T = TypeVar("T", bound=Frozen)
 
 STATIC: Final = Path(__file__).parent / "static"
 
@@ -213,11 +213,10 @@ async def _list_lessons(_: Request) -> Response:
 
 async def _body(request: Request, kind: type[T]) -> T:
     try:
-        return TypeAdapter(kind).validate_json(await request.body())
-    except ValidationError as error:
-        problem = error.errors()[0]
-        words = ": ".join(map(str, (*problem["loc"], problem["msg"])))
-        raise ConfigError(f"the request is wrong: {words}") from error
+        unchecked = kind(**msgspec.json.decode(await request.body()))
+        return msgspec.convert(msgspec.structs.astuple(unchecked), kind)
+    except (TypeError, msgspec.DecodeError) as error:
+        raise ConfigError(f"the request is wrong: {error}") from error
 
 
 async def _failed(_: Request, error: Exception) -> Response:
@@ -229,7 +228,7 @@ async def serve_console(target: str, address: Address, owned: Ownership | None =
     """Serve a console for the cluster `target` at `address`, until cancelled. `key` is as for `Console.app`."""
     config = Config()
     config.bind = [str(address)]
-    config.errorlog = None
+    config.loglevel = "ERROR"
     config.graceful_timeout = 0.1
     async with open_bridge(), connect(target) as client, trio.open_nursery() as nursery:
         console = Console(target, client, nursery, owned)

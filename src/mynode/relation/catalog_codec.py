@@ -210,7 +210,7 @@ def decode_schema(record: bytes) -> Schema | None:
 
 
 def _encode_user_type(type_: UserType) -> _Fields:
-    fields = {"name": type_.name, "type": _encode_type(type_.type), "not_null": type_.not_null}
+    fields: _Fields = {"name": type_.name, "type": _encode_type(type_.type), "not_null": type_.not_null}
     if type_.owner != SUPERUSER_ID:
         fields["owner"] = type_.owner
     checks = [(check.name, check.condition) for check in type_.checks]

@@ -46,7 +46,11 @@ class SessionCall:
             ShuttingDownError: the node is stopping, or has closed the connection because the client does not read.
             ProtocolViolationError: the client sent an invalid frame.
         """
-        await self._stream.send_initial_metadata()
+        try:
+            await self._stream.send_initial_metadata()
+        except BaseException:  # The client has left during its login.
+            self._connection.close()
+            raise
         reader = buffer_of(stream_of(self._stream)).deliver(self._read, holds_back=False)
         writer = in_trio(self._write)
         try:
