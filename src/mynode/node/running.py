@@ -163,12 +163,11 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                 transport = GrpcPeerTransport(identity, advertised, files.incarnation, token, certificates, measures)
                 if breaker is not None:
                     transport = BreakableTransport(transport, breaker)
-            timing = Timing(config.tick_ms, config.heartbeat_ticks, config.election_ticks, config.lease_reads)
             node = Node(
                 identity,
                 members,
                 files,
-                timing=timing,
+                timing=Timing(config.tick_ms, config.heartbeat_ticks, config.election_ticks, config.lease_reads),
                 surroundings=Surroundings(
                     transport=transport,
                     memory=process_memory(),

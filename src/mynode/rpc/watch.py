@@ -5,6 +5,7 @@ Nothing is counted or built while nobody watches. A node with a watcher spends l
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -64,7 +65,8 @@ async def send_reports(stream: Stream[v1.WatchRequest, ProtoMessage], cluster: C
                 sent.clear()
                 await in_asyncio(stream.send_message(report))
                 told, waiting = lasting, 0
-            await trio.sleep(1 / REPORTS_A_SECOND)
+            # All nodes report at the same moments. Otherwise, those that report first would seem to be behind.
+            await trio.sleep(-time.time() % (1 / REPORTS_A_SECOND))
 
 
 def _report(status: NodeStatus, sent: SentMessages, measures: Measures) -> v1.WatchReport:

@@ -19,3 +19,7 @@ async def test_a_lesson_has_a_few_steps_with_something_to_see(name: str) -> None
     for start, end in zip(steps, [*steps[1:], len(records)], strict=True):
         assert any({"kind", "node", "request"} & record.keys() for record in records[start:end]), records[start]
     assert [record["t"] for record in records] == sorted(record["t"] for record in records)
+    if name == "election":
+        assert {record["node"] for record in records if "candidate" in record.get("role", "")} == {2}
+    if name == "write-skew":
+        assert "could not serialize" in str(records[steps[3] : steps[4]]), "the answer belongs to its step"

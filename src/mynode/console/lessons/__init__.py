@@ -25,7 +25,7 @@ class Lesson(Frozen):
 
 
 LESSONS: Final[Mapping[str, Lesson]] = {
-    "election": Lesson("Five nodes elect a leader", "How equals agree on one of them.", played(consensus.election)),
+    "election": Lesson("Five nodes elect a leader", "How equals agree on one of them.", by_hand.election),
     "replication": Lesson(
         "A write reaches all nodes", "When a write counts, and who knows it when.", played(consensus.replication)
     ),

@@ -107,6 +107,44 @@ class Puppets:
         return status.last_index, status.commit
 
 
+def election() -> str:
+    """How a leader is elected."""
+    puppets = Puppets()
+    puppets.step(
+        "Nobody leads",
+        "Five nodes each keep a copy of one database. The copies stay equal only if all make the same writes in the "
+        "same order, so one node must choose that order: the leader. At the start there is none. Each node sets a "
+        "timer to a random length, and waits.",
+    )
+    puppets.wait(NODES, ELECTION_TICKS - 1)
+    puppets.step(
+        "The first timer runs out",
+        "Node 2 asks the others: would you vote for me? This is only a poll, and the node is only a "
+        "pre-candidate. Nodes that still hear from a leader would say no, so one bad cable cannot disturb a working "
+        "cluster.",
+    )
+    puppets.wait(NODES, 1)
+    while puppets.role(2) is Role.FOLLOWER:
+        puppets.happen(2, Tick())
+    puppets.deliver()
+    puppets.deliver()
+    puppets.step(
+        "It asks for votes",
+        "A majority says yes, so node 2 starts a real election. Elections are numbered, and the number is called "
+        "the term. Each node has one vote per term. It writes its vote to disk before it answers, so it cannot vote "
+        "twice, even after a restart.",
+    )
+    puppets.elect(2)
+    puppets.step(
+        "A majority decides",
+        "Three votes of five are enough: only two are left for anyone else. The winner adds an empty entry to the "
+        "log, the list of all writes, to mark the start of its term. From now on it sends heartbeats, small "
+        "messages that reset the others' timers.",
+    )
+    puppets.settle()
+    return puppets.recorder.text()
+
+
 def split_vote() -> str:
     """Two candidates get two votes each."""
     puppets = Puppets()

@@ -21,39 +21,6 @@ async def prepare(stage: Stage) -> NodeId:
     return leader
 
 
-async def election(stage: Stage) -> None:
-    """How a leader is elected."""
-    stage.step(
-        "Nobody leads",
-        "Five nodes each keep a copy of one database. The copies stay equal only if all make the same writes in the "
-        "same order, so one node must choose that order: the leader. At the start there is none. Each node sets a "
-        "timer to a random length, and waits.",
-    )
-    await stage.cluster.start_all()
-    await stage.until(lambda: stage.has(Role.PRE_CANDIDATE))
-    stage.step(
-        "The first timer runs out",
-        "That node asks the others: would you vote for me? This is only a poll, and the node is only a "
-        "pre-candidate. Nodes that still hear from a leader would say no, so one bad cable cannot disturb a working "
-        "cluster.",
-    )
-    await stage.until(lambda: stage.has(Role.CANDIDATE) or stage.has(Role.LEADER))
-    stage.step(
-        "It asks for votes",
-        "A majority says yes, so the node starts a real election. Elections are numbered, and the number is called "
-        "the term. Each node has one vote per term. It writes its vote to disk before it answers, so it cannot vote "
-        "twice, even after a restart.",
-    )
-    await stage.until(lambda: stage.has(Role.LEADER))
-    stage.step(
-        "A majority decides",
-        "Three votes of five are enough: only two are left for anyone else. The winner adds an empty entry to the "
-        "log, the list of all writes, to mark the start of its term. From now on it sends heartbeats, small "
-        "messages that reset the others' timers.",
-    )
-    await trio.sleep(0.25)
-
-
 async def replication(stage: Stage) -> None:
     """The way of a write."""
     leader = await prepare(stage)

@@ -31,11 +31,13 @@ class Stage:
         self.client = client
         self._recorder = recorder
         self.say = recorder.say
+        self._noticed_s: float | None = None
 
     def step(self, title: str, text: str) -> None:
-        """The next step begins: with what has happened since `until` looked the last time."""
+        """The next step begins. Directly after `until`, it includes the event that was waited for."""
         self.look()
-        self._recorder.step(title, text, began_s=trio.current_time() - LATENCY_S)
+        now_s = trio.current_time()
+        self._recorder.step(title, text, began_s=now_s - LATENCY_S if now_s == self._noticed_s else now_s)
 
     def look(self) -> None:
         """Record the states of all nodes."""
@@ -46,6 +48,7 @@ class Stage:
         """Wait until something is so."""
         while True:
             if is_so():
+                self._noticed_s = trio.current_time()
                 return
             await trio.sleep(LATENCY_S)
 

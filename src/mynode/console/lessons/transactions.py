@@ -81,7 +81,8 @@ async def write_skew(stage: Stage) -> None:
         stage.step(
             "The second is refused",
             "When Grace's transaction comes up in the log, every node checks whether what it had read is still true. "
-            "It is not: only one doctor is on call now. All nodes refuse it, with the error 40001.",
+            "It is not: only one doctor is on call now. The entry stays in the log but changes nothing, "
+            "and the client gets the error 40001: try again.",
         )
         try:
             await second.commit()

@@ -27,10 +27,11 @@ export function showExperiments(leader, faults, { open, transfers, failures, che
     button("Cut off the leader", nodes && { action: "cut", nodes }, "danger"),
     button("Heal everything", isBroken(faults) && { action: "heal" }),
   );
-  const failed = failures ? ` ${number(failures)} attempts ended with an error.` : "";
   const fine = checks
-    ? `Bank: total 10,000, always. Checked ${number(checks)} times during ${number(transfers)} transfers.${failed}`
-    : `The bank moves money between ten accounts. Whatever you break, the total must stay 10,000.${failed}`;
+    ? `Bank: total 10,000, always. Checked ${number(checks)} times during ${number(transfers)} transfers.`
+    : open && failures
+      ? "The bank waits for the cluster to work again."
+      : "The bank moves money between accounts. Its total must stay 10,000.";
   find("bank").textContent = wrong ?? fine;
   find("bank").className = wrong ? "wrong" : checks ? "hint fine" : "hint";
 }

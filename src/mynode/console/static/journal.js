@@ -40,7 +40,7 @@ function facts(nodes, leader, faults) {
   const voters = nodes.filter(({ status }) => status?.role !== "learner");
   const majority = Math.floor(voters.length / 2) + 1;
   if (leader) {
-    found.push([`Node ${leader.number} won the election for term ${leader.status.term}: at least ${majority} of ${voters.length} nodes voted for it.`, "election"]);
+    found.push([`Node ${leader.number} won the election for term ${leader.status.term} with a majority of the votes.`, "election"]);
   } else if (voters.filter(({ isDown }) => !isDown).length < majority) {
     found.push([`Fewer than ${majority} of ${voters.length} nodes are left. They refuse reads and writes, because the others might have newer data.`, "stale-read"]);
   } else {

@@ -21,7 +21,8 @@ export class Logs {
 
   // Each node has `number` and `status`, which is null if it is not known; also the `terms` of its entries, if known.
   show(nodes) {
-    const end = Math.max(this.length, ...nodes.map(({ status }) => status?.last_log_index ?? 0));
+    const newest = Math.max(...nodes.map(({ status }) => status?.last_log_index ?? 0));
+    const end = Math.max(this.length, newest);
     const numbers = nodes.map((node) => node.number).join();
     if (numbers !== this.numbers) {
       this.numbers = numbers;
@@ -38,7 +39,7 @@ export class Logs {
         if (cell.textContent !== String(term)) cell.textContent = term;
         if (cell.className !== `cell ${state}`) cell.className = `cell ${state}`;
       });
-      const behind = status ? end - status.last_log_index : 0;
+      const behind = status ? newest - status.last_log_index : 0;
       const words = !status ? "down" : behind >= this.length ? `${number(behind)} behind` : this.ruler ? "" : number(status.last_log_index);
       if (row.words.textContent !== words) row.words.textContent = words;
     }

@@ -72,7 +72,7 @@ function showNow() {
   box.offer(all.filter(({ address }) => session.addresses.includes(address)));
   showDetails(selected, selected.length === 1 ? nodes.get(selected[0]) : null, faults, session.breakable);
   showExperiments(leader, faults, bank);
-  if (!find("overview").hidden) showNodes(all);
+  if (!find("overview").hidden) showNodes(all, leader);
   if (!all.length) return summarize(lastError ? `No node answers: ${lastError}` : "Connecting …");
   if (all.every(({ status, error }) => status || error)) journal.show(all, leader, faults);
   summarize(`${leader ? `Node ${leader.number} leads` : "Nobody leads"}. ${working.length} of ${all.length} nodes are up.`);

@@ -19,13 +19,13 @@ function time(ms) {
 const code = (text) => html("code", {}, text);
 const fill = (id, columns, rows) => update(find(id), rows.length ? table(columns, rows) : html("p", { class: "hint" }, "None."));
 
-export function showNodes(nodes) {
-  const newest = Math.max(...nodes.map(({ status }) => status?.commit_index ?? 0));
+export function showNodes(nodes, leader) {
+  const lag = (of) => leader?.status.peers.find((peer) => peer.node_id === of)?.lag_entries ?? "";
   const wrong = (text) => html("span", { class: "wrong" }, text);
   const rows = nodes.map(({ number: of, address, status, error }) =>
     status
       ? [
-          ...[of, address, status.role, status.term, number(status.applied_index), number(newest - status.applied_index)],
+          ...[of, address, status.role, status.term, number(status.applied_index), number(lag(of))],
           ...[size(status.log_bytes), status.sessions, time(status.uptime_ms), status.version, wrong(status.troubles.join("; "))],
         ]
       : [of, address, wrong("down"), ...Array(7).fill(""), wrong(error ?? "")],

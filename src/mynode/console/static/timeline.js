@@ -5,8 +5,10 @@ import { html, svg } from "./dom.js";
 const LEFT = 58;
 const ROW = 30;
 const TOP = 24;
-const REPLY_AT = 0.8;
+// These steps are closely followed by others, which would hide them.
+const RADII = { received: 8, planned: 8, committed: 11, applied: 7.5 };
 // The part of the width until the reply. What happens later, on other nodes, has the rest.
+const REPLY_AT = 0.8;
 
 // `steps` are objects with ms, node, step, sentence, chapter and function; see console/statements.py.
 export function timeline(steps, roomWidth) {
@@ -32,7 +34,7 @@ export function timeline(steps, roomWidth) {
     ...steps.map((step) =>
       svg(
         "circle",
-        { class: `mark ${step.step}`, cx: x(step.ms), cy: y(step.node), r: 5.5 },
+        { class: `mark ${step.step}`, cx: x(step.ms), cy: y(step.node), r: RADII[step.step] ?? 5 },
         svg("title", {}, `${step.ms.toFixed(2)} ms, node ${step.node}: ${step.step}`),
       ),
     ),
