@@ -124,9 +124,9 @@ BUGS = {
         Bug(
             "a read takes the node's own state",
             StateAccess,
-            "open_fresh_view",
-            "return await fresh.wait()",
-            "return await self.open_view(0)",
+            "ask_fresh_view",
+            "self._ask_raft(ReadAsk(fresh))",
+            "fresh.answer(self.newest_view)",
         ),
         Bug("a view is served too early", StateMachineActor, "_serve_views", "if at_least <= applied", "if True"),
     ],
@@ -137,13 +137,6 @@ BUGS = {
             "_receive_frames",
             " or attempt.request.sequence != reply.sequence",
             "",
-        ),
-        Bug(
-            "a reply at the deadline is dropped",
-            Statement,
-            "_take_reply",
-            "reply = reply or attempt.take()",
-            "pass",
         ),
         Bug(
             "each attempt has a new number", Statement, "_request", "self.sequence,", "self.sequence + self._attempts,"

@@ -227,6 +227,7 @@ class _ClientStream(Frozen):
         self.connection.submit(
             [each for each in requests if type(each) is StatementRequest or not cluster.loses_control()]
         )
+        cluster.hang_up_by_chance(self.transport.node_id)
 
     async def receive(self) -> Sequence[StatementReply | KnownMembers]:
         """Wait for replies, and then for the time that they take to the client."""
@@ -294,6 +295,7 @@ class InProcessCluster:
         muted: the nodes whose replies do not reach clients, although requests reach the nodes.
         clocks: each node's clock, which it keeps across restarts.
         lost_control_share: the share of client messages other than statements that is lost, from 0 to 1.
+        hang_up_share: the share of client messages after which the connection breaks, before any reply.
     """
 
     def __init__(
@@ -313,6 +315,7 @@ class InProcessCluster:
         self.network = MemoryNetwork()
         self.muted: set[NodeId] = set()
         self.lost_control_share = 0.0
+        self.hang_up_share = 0.0
         self.clocks: dict[NodeId, NodeClock] = {}
         self.disks = {node: MemoryDisk(seed=seed + node) for node in range(1, size + 1)}
         self._members = {node: Address("memory", node) for node in self.disks}
@@ -383,6 +386,11 @@ class InProcessCluster:
         """Break all client connections to the node. Clients can connect again at once."""
         self._disconnected[node_id].set()
         self._disconnected[node_id] = trio.Event()
+
+    def hang_up_by_chance(self, node_id: NodeId) -> None:
+        """See `hang_up_share`."""
+        if self.hang_up_share and self._random.random() < self.hang_up_share:
+            self.hang_up(node_id)
 
     async def join(self, node_id: NodeId) -> Node:
         """Start a new node, which then waits until it is added to the cluster. Restart it with `start`."""

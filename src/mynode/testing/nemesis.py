@@ -51,7 +51,7 @@ class Nemesis:
         self._say = say
 
     async def harm(self, steps: int) -> None:
-        """Inject `steps` faults, with a random pause after each."""
+        """Inject `steps` faults, with a random pause before each."""
         processes: list[_Act] = [self._crash, self._kill, self._stop, self._pause, self._skew]
         disks: list[_Act] = [
             self._fail_sync,
@@ -62,10 +62,11 @@ class Nemesis:
         links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up]
         operators: list[_Act] = [self._transfer, self._add, self._remove, self._black_out]
         for _ in range(steps):
+            await trio.sleep(self._random.uniform(0.1, 1.5))
             act = self._random.choice(self._random.choice([processes, disks, links, operators]))
             with suppress(MyNodeError), trio.move_on_after(5):
                 await act()
-            await trio.sleep(self._random.uniform(0.1, 1.5))
+        await trio.sleep(0.5)
 
     async def heal(self) -> None:
         """Repair all links and clocks, and wait until all members run again."""

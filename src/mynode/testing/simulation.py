@@ -47,12 +47,13 @@ from mynode.testing.registers import Registers, describe
 from mynode.torture.clients import Clients
 
 SIZES: Final = (3, 5)
-WORKERS: Final = 2
+WORKERS: Final = 1
 CALLERS: Final = 4
-CLIENTS: Final = 5
+CLIENTS: Final = 6
 DISK_DELAYS_S: Final = (0, 0, LATENCY_S, 8 * LATENCY_S)
 """Disks differ, so that some nodes lag behind, and power can fail while a write is under way."""
 LOST_CONTROL_SHARE: Final = 0.3
+HANG_UP_SHARES: Final = (0.05, 0)
 OPERATION_TIMEOUT_S: Final = 6.0
 HEAL_TIMEOUT_S: Final = 60.0
 CALLS_PER_TURN: Final = 5
@@ -191,6 +192,7 @@ class _Simulation:
             await self._registers.create(client)
             for sql in TABLES:
                 await client.execute(sql)
+            cluster.hang_up_share = HANG_UP_SHARES[self._seed % len(HANG_UP_SHARES)]
             stop = trio.Event()
             async with trio.open_nursery() as at_work:
                 for _ in range(WORKERS):
@@ -202,6 +204,7 @@ class _Simulation:
                     nursery.start_soon(clients.work, CLIENTS)
                     await nemesis.harm(steps)
                     nursery.cancel_scope.cancel()
+                cluster.hang_up_share = 0
                 stop.set()
 
     async def _tell_leaders(self, cluster: InProcessCluster) -> None:

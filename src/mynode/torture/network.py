@@ -9,12 +9,12 @@ import sys
 import threading
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeAlias
 
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.testing.cluster import free_addresses
 
@@ -25,8 +25,7 @@ _CLONE_NEWNET: Final = 0x40000000
 _PORT: Final = 9601
 
 
-@dataclass(frozen=True, slots=True)
-class Network:
+class Network(Frozen):
     """Where the nodes are.
 
     Attributes:

@@ -44,8 +44,8 @@
                     "insecure = true"
                     (str "data_dir = \"" (file node "data/node") "\"")
                     (str "cluster_token_file = \"" (file node "token") "\"")
-                    "checkpoint_entries = 200"
-                    "log_segment_bytes = 65536"
+                    "checkpoint_entries = 100"
+                    "log_segment_bytes = 8192"
                     (if members
                       (str "members = {" (str/join ", " (for [[id node] members] (str id " = \"" (address node) "\""))) "}")
                       (str "join = [" (str/join ", " (for [n (:nodes test) :when (not= n node)] (pr-str (address n)))) "]"))])
