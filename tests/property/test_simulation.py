@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import sys
+from itertools import product
 
 import pytest
 
@@ -17,12 +18,11 @@ from mynode.testing.linearizable import Kind, Operation, is_linearizable
 from mynode.testing.simulation import run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
-SEEDS = range(200) if IS_SOAK else range(2)
+RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(0, False), (1, True)]
 STEPS = 6
 
 
-@pytest.mark.parametrize("lease_reads", [False, True])
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(("seed", "lease_reads"), RUNS)
 def test_histories_are_linearizable_and_nodes_equal(seed: int, lease_reads: bool) -> None:
     lines: list[str] = []
     try:
