@@ -55,7 +55,7 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
         await cluster.wait_for_leader()
         async with connect(",".join(map(str, cluster.addresses))) as client:
             await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT UNIQUE)")
-            await client.execute("INSERT INTO t VALUES (0, 'old')")
+            await client.execute("INSERT INTO t VALUES (0, ?)", ("old",))
             for step, node_id in enumerate(cluster.node_ids, 1):
                 await cluster.stop(node_id)
                 upgraded.add(node_id)
