@@ -2,20 +2,32 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 from collections.abc import Iterator
 
 import pytest
 import structlog
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
-settings.register_profile("mynode", deadline=None)  # How fast a machine is, or how busy, says nothing of a test.
+from tests.support.examples import IS_SOAK
+
+# The result of `make test` depends neither on the speed of the machine nor on luck.
+settings.register_profile(
+    "mynode", deadline=None, derandomize=not IS_SOAK, suppress_health_check=[HealthCheck.too_slow]
+)
 settings.load_profile("mynode")
 
 
 def pytest_configure() -> None:
     """A shell starts what it runs in the background with SIGINT ignored; tests of Ctrl-C need it, in children too."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    gc.set_threshold(50_000)
+
+
+def pytest_collection_finish() -> None:
+    """Garbage collections need not visit modules and tests again and again."""
+    gc.freeze()
 
 
 @pytest.hookimpl(tryfirst=True)  # before xdist looks for groups

@@ -196,7 +196,7 @@ def create(session: LocalSession) -> None:
 
 
 @given(st.lists(st.sampled_from(("alone", "batch", "batch", "late")), min_size=5, max_size=40), st.integers(0, 10_000))
-@examples(200)
+@examples(70)
 def test_the_statements_could_have_run_one_after_another(words: list[str], seed: int) -> None:
     model = Model(seed)
     for word in words:

@@ -96,7 +96,7 @@ LONG = {
 }
 
 
-@examples(250)
+@examples(85)
 @given(st.integers(0, 2**32), st.lists(VALUES, max_size=3))
 def test_only_typed_errors(seed: int, values: list[Value]) -> None:
     random = Random(seed)

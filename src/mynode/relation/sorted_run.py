@@ -91,6 +91,7 @@ class SortedRun:
     def _take_batch(self) -> None:
         size = 0
         for item in islice(self._rest, INDEX_CHUNK_ROWS):
+            pause_if_due()
             self._batch.append(item)
             size += len(item[0]) + len(item[1])
             if size > WRITES_PART_BYTES:

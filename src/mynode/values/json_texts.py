@@ -31,16 +31,15 @@ from mynode.values.portions import change, joined
 Folded = TypeVar("Folded")
 
 _SPACE: Final = r"[ \t\n\r]*+"
-_CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))'
+_CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|(?!))'
+"""The last alternative never matches. Python before 3.11.5 needs it to repeat the group possessively."""
 _STRING: Final = rf'"{_CHARACTERS}*+"'
 _PORTION: Final = _CHARACTERS + "{0,4096}+"
 """The characters of a string, up to so many escapes that there can be a pause."""
 _NUMBER: Final = r"-?(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]++)?)(?>(?:[eE][+-]?[0-9]++)?)"
 _TOKEN: Final = re.compile(rf"{_SPACE}([{{}}\[\],:]|\"{_PORTION}\"|(?:{_NUMBER}|true|false|null)(?![\w.]))")
 _INVALID_TOKEN: Final = re.compile(r"-?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?\w*|-?\w+|.", re.DOTALL)
-_INVALID_STRING: Final = re.compile(
-    r'"(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|(?!))*+(\\u|\\.|[\x00-\x1f])?'
-)
+_INVALID_STRING: Final = re.compile(rf'"{_CHARACTERS}*+(\\u|\\.|[\x00-\x1f])?')
 _CHARACTERS_AT_ONCE: Final = re.compile(_PORTION)
 _REST: Final = re.compile(rf"{_SPACE}(.*)", re.DOTALL)
 _SHOWN: Final = 60

@@ -127,10 +127,13 @@ def undo(session: LocalSession, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", STATEMENTS)
-def test_little_is_done_between_two_chances_to_pause(database: SessionDatabase, name: str) -> None:
+def test_little_is_done_between_two_chances_to_pause(
+    database: SessionDatabase, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     session = database.session()
     begin(session, name)
     prepare(database, STATEMENTS[name])
+    monkeypatch.setattr("mynode.relation.sorted_run.INDEX_CHUNK_ROWS", 250)  # Here, entries are applied without pauses.
     calls = Calls()
     sys.setprofile(calls)
     try:
