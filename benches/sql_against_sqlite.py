@@ -2,7 +2,8 @@
 
 python benches/sql_against_sqlite.py [ROWS]    ROWS of the table that is grouped, 1,000,000 unless said otherwise
 
-Prints seconds of CPU, the best of some runs, and how many times sqlite3's each is. Answers are compared.
+Prints seconds of CPU, the best of three runs, and their ratio to sqlite3's. Answers are compared.
+MyNode keeps the decoded rows of tables that are scanned repeatedly; the column "first" shows a run without them.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import sys
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from time import process_time
-from typing import Final
+from typing import Any, Final
 
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -44,6 +45,7 @@ _QUERIES: Final = {
     "window": "SELECT id, row_number() OVER w, sum(v) OVER w FROM big WINDOW w AS (PARTITION BY k ORDER BY v, id)",
     "filter": "SELECT id, v FROM big WHERE k < 50 AND v % 2 = 0",
     "filter and sum": "SELECT sum(v) FROM big WHERE k < 500 AND v % 2 = 0",
+    "hash join, all x 100,000": "SELECT count(*), sum(a.v + big.v) FROM big JOIN a ON a.n = big.k * 100",
     "hash join 100,000 x 100,000": "SELECT count(*), sum(a.v + b.v) FROM a JOIN b ON b.a_n = a.n",
 }
 _LOOKUP: Final = "SELECT v FROM a WHERE id = ?"
@@ -99,22 +101,27 @@ def main(big_rows: int) -> None:
         database.load(name, rows)
         other.execute(create)
         other.executemany(f"INSERT INTO {name} VALUES (?, ?, ?)", rows)
-    print(f"{'':32} {'MyNode s':>10} {'sqlite3 s':>10} {'times':>7}")  # noqa: T201
+    print(f"{'':32} {'sqlite3 s':>10} {'MyNode s':>10} {'times':>7} {'first s':>10} {'times':>7}")  # noqa: T201
     for name, sql in _QUERIES.items():
-        if sorted(database.rows(sql)) != sorted(other.execute(sql).fetchall()):
-            raise SystemExit(f"the answers differ: {sql}")
-        _report(name, lambda sql=sql: database.rows(sql), lambda sql=sql: other.execute(sql).fetchall())
+        _report(name, database, lambda sql=sql: database.rows(sql), lambda sql=sql: other.execute(sql).fetchall())
     keys = [numbers.randrange(_JOINED) for _ in range(_LOOKUPS)]
     _report(
         "100,000 look-ups by key, cached",
+        database,
         lambda: [database.rows(_LOOKUP, (key,)) for key in keys],
         lambda: [other.execute(_LOOKUP, (key,)).fetchall() for key in keys],
     )
 
 
-def _report(name: str, ours: Callable[[], object], theirs: Callable[[], object]) -> None:
-    our_s, their_s = (min(_seconds(run) for _ in range(_TRIES)) for run in (ours, theirs))
-    print(f"{name:32} {our_s:10.3f} {their_s:10.3f} {our_s / their_s:7.1f}")  # noqa: T201
+def _report(name: str, database: Database, ours: Callable[[], list[Any]], theirs: Callable[[], list[Any]]) -> None:
+    for leaf, _, _ in database.view.tree.leaves(b"", None):
+        leaf.decoded = None
+    first_s = _seconds(ours)
+    if sorted(ours()) != sorted(theirs()):
+        raise SystemExit(f"the answers differ: {name}")
+    our_s, their_s = map(min, zip(*[(_seconds(ours), _seconds(theirs)) for _ in range(_TRIES)], strict=True))
+    figures = "".join(f" {seconds:10.3f} {seconds / their_s:7.1f}" for seconds in (our_s, first_s))
+    print(f"{name:32} {their_s:10.3f}{figures}", flush=True)  # noqa: T201
 
 
 def _seconds(run: Callable[[], object]) -> float:

@@ -18,13 +18,15 @@ from mynode.storage.tree import Tree
 from mynode.values.types import Row
 
 
-def sorted_by_first(rows: list[Row], *, descending: bool) -> list[Row]:
-    """The rows ordered by their first value."""
+def sorted_by_two(rows: list[Row], descending: tuple[bool, bool]) -> list[Row]:
+    """The rows ordered by their first two values."""
 
     def source(_: ExecutionContext) -> Iterator[list[Row]]:
         yield rows
 
-    run = sort.sorted_rows(source, [sort.SortPass(lambda rows, _: [row[0] for row in rows], descending)])
+    first = sort.SortPass(lambda rows, _: [row[0] for row in rows], descending[0])
+    second = sort.SortPass(lambda rows, _: [row[1] for row in rows], descending[1])
+    run = sort.sorted_rows(source, [second, first])
     context = ExecutionContext(
         Transaction(ReadView(0, Tree.empty())), parameters=(), now=datetime(2026, 1, 1, tzinfo=UTC), random=Random(1)
     )
@@ -36,12 +38,16 @@ def short_runs() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(sort, "_FEW_ROWS", 3)
         patch.setattr(sort, "_RUN_ROWS", 3)
+        patch.setattr(sort, "_PIECE_ROWS", 3)
         patch.setattr(sort, "_SAMPLED", 2)
         yield
 
 
-@given(st.lists(st.integers(0, 5) | st.integers(0, 1000), max_size=60), st.booleans())
-def test_it_is_a_stable_sort(values: list[int], descending: bool) -> None:
-    rows: list[Row] = [(value, place) for place, value in enumerate(values)]
-    found = sorted_by_first(rows, descending=descending)
-    assert found == sorted(rows, key=lambda row: values[int(str(row[1]))], reverse=descending)
+NUMBERS = st.integers(0, 3) | st.integers(0, 1000)
+
+
+@given(st.lists(st.tuples(NUMBERS, NUMBERS), max_size=60), st.tuples(st.booleans(), st.booleans()))
+def test_it_is_a_stable_sort(values: list[tuple[int, int]], descending: tuple[bool, bool]) -> None:
+    rows = [(*pair, place) for place, pair in enumerate(values)]
+    first, second = (-1 if each else 1 for each in descending)
+    assert sorted_by_two(list(rows), descending) == sorted(rows, key=lambda row: (first * row[0], second * row[1]))

@@ -1,6 +1,6 @@
 """Random queries run here and in a real PostgreSQL: both answer alike, or fail alike.
 
-The queries are those of `postgres_queries`, with windows, grouping sets, recursive queries, arrays and LATERAL.
+The queries are those of `postgres_queries`, with windows, grouping sets, recursive queries, arrays, JSON and LATERAL.
 
     python -m tests.support.postgres_comparison [--statements 100000] [--seed S]
     python -m tests.support.postgres_comparison --case C
@@ -36,8 +36,8 @@ QUERIES_PER_CASE: Final = 20
 _KEYS: Final = ("", ", PRIMARY KEY (id)", ", PRIMARY KEY (id)", ", UNIQUE (a, id)")
 _NOT_SUPPORTED: Final = "0A000"
 """For example, a FULL JOIN needs an equality."""
-_OF_VALUES: Final = "22"
-"""The class of errors such as an overflow. Whether one occurs depends on the order in which conditions are tested."""
+_OVERFLOW: Final = "22003"
+"""Whether an overflow occurs depends on the order in which conditions are tested."""
 
 
 class Comparison:
@@ -81,8 +81,8 @@ class Comparison:
             error = f"{raised.sqlstate}: {raised}"
         if expected_error[:5] == _NOT_SUPPORTED:
             tally.left_out["queries that PostgreSQL does not support"] += 1
-        elif error[:2] == _OF_VALUES or expected_error[:2] == _OF_VALUES:
-            tally.left_out["errors of values"] += 1
+        elif error[:5] != expected_error[:5] and _OVERFLOW in (error[:5], expected_error[:5]):
+            tally.left_out["overflows in only one of them"] += 1
         elif error[:5] != expected_error[:5] or _plain(found) != _plain(expected):
             here, there = error or bag(found), expected_error or bag(expected)
             raise Mismatch("\n".join([*setup, f"{query};", f"  here: {here}", f"  PostgreSQL: {there}"]))

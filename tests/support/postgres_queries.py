@@ -1,18 +1,24 @@
-"""Random queries with more than SQLite has: recursion, LATERAL, grouping sets, arrays, WITHIN GROUP."""
+"""Random queries with more than SQLite has: recursion, LATERAL, grouping sets, arrays, JSON, times, WITHIN GROUP."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from random import Random
+from typing import Final
 
 from tests.support.sql_queries import Columns, Dialect, Kind, Leaf, QueryGenerator, Scope
+
+_SIZES: Final = (*(1,) * 14, *(2,) * 4, 3, 6)
+"""Most queries are small: they run ten times as fast, and a wrong value is more likely to reach their result."""
+_IN_DOCUMENTS: Final = (Kind.INTEGER, Kind.TEXT, Kind.BOOLEAN)
+_PATHS: Final = ("$.a", "$[*]", "$.*", "$.**", "$[last]", "$.** ? (@ > 0)", '$.* ? (@ starts with "a")', "$[*].type()")
 
 
 class PostgresQueryGenerator(QueryGenerator):
     """Makes queries for MyNode and PostgreSQL. As in `QueryGenerator`, they leave no choice among rows."""
 
     def __init__(self, random: Random, relations: Mapping[str, Columns]) -> None:
-        super().__init__(random, Dialect.MYNODE, relations)
+        super().__init__(random, Dialect.MYNODE, relations, most_queries=random.choice(_SIZES))
         self._has_sets = False
 
     def _query(self, kinds: tuple[Kind, ...], outer: Scope, relations: Mapping[str, Columns]) -> str:
@@ -65,7 +71,57 @@ class PostgresQueryGenerator(QueryGenerator):
 
     def _windowed(self, columns: Scope) -> Leaf:
         """Without columns that order the groups of several sets, a window leaves a choice."""
-        return Leaf("0", Kind.INTEGER) if self._has_sets and not columns else super()._windowed(columns)
+        if self._has_sets and not columns:
+            return Leaf("0", Kind.INTEGER)
+        if not self._chance(0.15):
+            return super()._windowed(columns)
+        before, after = self._random.choices(("0", "1 day", "36 hours", "1 month"), k=2)
+        order = self._time(self._leaf(Kind.INTEGER, columns)) + self._random.choice(("", " DESC"))
+        frame = f"RANGE BETWEEN '{before}' PRECEDING AND '{after}' FOLLOWING"
+        exclusion = self._random.choice(("NO OTHERS", "GROUP", "TIES", "CURRENT ROW"))
+        return Leaf(f"count(*) OVER (ORDER BY {order} {frame} EXCLUDE {exclusion})", Kind.INTEGER, goes_down=False)
+
+    def _time(self, number: str) -> str:
+        step = self._random.choice(("1 day", "1 month", "11 hours", "1 month -1 day"))
+        return f"(TIMESTAMP '2024-01-31' + {number} * INTERVAL '{step}')"
+
+    def _document(self, scope: Scope, depth: int = 2) -> str:
+        """A JSONB that is an array or an object."""
+        if depth and self._chance(0.5):
+            one, other = self._document(scope, depth - 1), self._document(scope, 0)
+            forms = (
+                f"({one} || {other})",
+                f"({one} - 'a')",
+                f"jsonb_set({one}, '{{{self._random.randint(-2, 2)}}}', {other})",
+                f"jsonb_strip_nulls({one})",
+                f"jsonb_build_object('a', {one}, 'b', {other})",
+                f"jsonb_path_query_array({one}, '{self._random.choice(_PATHS)}')",
+            )
+            return self._random.choice(forms)
+        one, other = (self._leaf(kind, scope) for kind in self._random.choices(_IN_DOCUMENTS, k=2))
+        return self._random.choice(
+            (f"jsonb_build_array({one}, {other})", f"jsonb_build_object('a', {one}, 'ab', {other})")
+        )
+
+    def _operation(self, kind: Kind, below: str, other: str, scope: Scope, relations: Mapping[str, Columns]) -> str:
+        if kind is Kind.NUMBER or not self._chance(0.3):
+            return super()._operation(kind, below, other, scope, relations)
+        document, path = self._document(scope), self._random.choice(_PATHS)
+        if kind is Kind.INTEGER:
+            forms = (
+                f"jsonb_array_length(jsonb_path_query_array({document}, '{path}'))",
+                f"(jsonb_build_array({below}, {other}) ->> {self._random.randint(-3, 2)})::INTEGER",
+                f"extract(day FROM {self._time(below)})::INTEGER",
+                f"extract(day FROM age({self._time(below)}, {self._time(other)}))::INTEGER",
+            )
+        else:
+            forms = (
+                f"({document} ->> {below})",
+                f"({document} #>> '{{a,0}}')",
+                f"{document}::TEXT",
+                f"jsonb_typeof(jsonb_path_query_first({document}, '{path}'))",
+            )
+        return self._random.choice(forms)
 
     def _aggregate(self, columns: Scope, relations: Mapping[str, Columns]) -> Leaf:
         if not self._chance(0.3):
@@ -80,7 +136,9 @@ class PostgresQueryGenerator(QueryGenerator):
             (f"{rank}({constant}) WITHIN GROUP", Kind.INTEGER),
             (f"{self._random.choice(('percent_rank', 'cume_dist'))}(1) WITHIN GROUP", Kind.NUMBER),
         )
-        match self._random.randrange(4):
+        match self._random.randrange(5):
+            case 4:
+                return Leaf(f"jsonb_agg({number} ORDER BY {number}{order})::TEXT", Kind.TEXT, goes_down=False)
             case 0:
                 return Leaf(f"string_agg({text}, '+' ORDER BY {text}{order})", Kind.TEXT, goes_down=False)
             case 1:
@@ -102,6 +160,10 @@ class PostgresQueryGenerator(QueryGenerator):
             f"({operand} {self._random.choice(('=', '<', '<>'))} {self._random.choice(('ANY', 'ALL'))} ({array}))",
             f"({array} @> {other})",
             f"({array} < {other})",
+            f"({operand} <> ALL (({array})[2:{self._random.randint(1, 3)}]))",
+            f"({self._document(scope)} {self._random.choice(('@>', '<@', '=', '<'))} {self._document(scope, 0)})",
+            f"({self._document(scope)} ? {self._leaf(Kind.TEXT, scope)})",
+            f"({self._document(scope)} @? '{self._random.choice(_PATHS)}')",
             f"(cardinality(array_remove({array}, {elements[0]}::{kind.value})) > 1)",
             f"(ROW({operand}, {elements[0]}) < ROW({elements[1]}, {elements[2]}))",
         )

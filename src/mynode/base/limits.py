@@ -256,6 +256,8 @@ SEGMENT_RESERVE_BYTES: Final = 64 * KIB
 """How far the newest segment's file is filled with zeros in advance."""
 
 # --- page file ------------------------------------------------------------------------------------------------------
+DECODED_ROWS_BYTES: Final = 256 * MIB
+"""Memory for the decoded rows of tables that are scanned repeatedly."""
 PAGE_CACHE_BYTES: Final = 256 * MIB
 """Memory for tree nodes that are in the page file. Changes since the last checkpoint need additional memory."""
 

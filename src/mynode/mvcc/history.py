@@ -61,6 +61,7 @@ from mynode.base.limits import (
 )
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc import keyspace
+from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
@@ -219,6 +220,10 @@ class HistoricView(ReadView):
         for keys, records in self.tree.scan_leaves(low, high, reverse=reverse):
             found = [(key, self.record_at(key, record)[1]) for key, record in zip(keys, records, strict=True)]
             yield [key for key, value in found if value is not None], [value for _, value in found if value is not None]
+
+    def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
+        """As `scan_leaves`, but with decoded values. The rows that the decoder keeps are too new for this view."""
+        return ((keys, decoder.decode(values)) for keys, values in self.scan_leaves(low, high, reverse=reverse))
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:
         """The newest version of a record in the range, up to this version; 0 without records."""

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import TypeAlias
 
+from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
@@ -13,9 +14,6 @@ from mynode.mvcc.writeset import Write, WriteSet
 
 Item: TypeAlias = tuple[bytes, bytes]
 """A key and its value."""
-
-Run: TypeAlias = tuple[list[bytes], list[bytes]]
-"""Keys and their values, in parallel lists."""
 
 
 class _Walk:
@@ -164,20 +162,31 @@ class Transaction:
             walk.record(self._reads)
 
     def scan_runs(
-        self, low: bytes, high: bytes | None, *, reverse: bool = False, first: int, longest: int
+        self,
+        low: bytes,
+        high: bytes | None,
+        *,
+        reverse: bool = False,
+        first: int,
+        longest: int,
+        decoder: Decoder | None = None,
+        all_keys: bool = True,
     ) -> Iterator[Run]:
         """As `scan`, but in runs, which the caller must not change; the last run can be empty.
 
         Args:
             first: how many items the first run has. Each run is twice as long as the one before, up to `longest`.
+            decoder: decodes the values.
+            all_keys: if false, a decoded run may lack any key but its last, which saves time.
         """
         if self.writes.values and self.writes.in_range(low, high):
             runs = runs_of(self.scan(low, high, reverse=reverse), first, longest)
-        else:
-            runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
-            if self.record_reads:
-                runs = self._recorded(runs, _Walk(low, high, reverse=reverse))
-        return runs
+            return runs if decoder is None else ((keys, decoder.decode(values)) for keys, values in runs)
+        walk = _Walk(low, high, reverse=reverse)
+        runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
+        if decoder is not None:
+            runs = _decoded(runs, self.view, walk, decoder, longest, all_keys=all_keys)
+        return self._recorded(runs, walk) if self.record_reads else runs
 
     def _recorded(self, runs: Iterator[Run], walk: _Walk) -> Iterator[Run]:
         self._open_walks[walk] = None
@@ -200,6 +209,27 @@ def runs_of(items: Iterator[Item], size: int, longest: int) -> Iterator[Run]:
         if len(run) < size:
             return
         size = min(size * 2, longest)
+
+
+def _decoded(
+    runs: Iterator[Run], view: ReadView, walk: _Walk, decoder: Decoder, longest: int, *, all_keys: bool
+) -> Iterator[Run]:
+    """The runs, decoded. Once the scan has turned out to be long, it continues by whole leaves, whose rows are kept."""
+    for keys, values in runs:
+        yield keys, decoder.decode(values)
+        if len(keys) == longest:
+            break
+    else:
+        return
+    low, high = (walk.low, keys[-1]) if walk.reverse else (keys[-1] + b"\0", walk.high)
+    keys, values = [], []
+    for more_keys, more_values in view.scan_decoded(decoder, low, high, reverse=walk.reverse):
+        if len(values) + len(more_values) > longest:
+            yield keys, values
+            keys, values = [], []
+        keys += more_keys if all_keys else more_keys[-1:]
+        values += more_values
+    yield keys, values
 
 
 def _resized(leaves: Iterator[Run], size: int, longest: int) -> Iterator[Run]:

@@ -8,6 +8,7 @@ from operator import itemgetter
 from typing import Any, Final
 
 from mynode.base.ids import Version
+from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.gaps import WORTH_NOTING, Gaps
 from mynode.storage.tree import Tree
 
@@ -57,6 +58,10 @@ class ReadView:
             yield keys, values
         if not has_begun and deleted >= WORTH_NOTING and start is not None and end is not None:
             self.gaps.note(self.version, start, end, reverse=reverse)
+
+    def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
+        """As `scan_leaves`, but with decoded values."""
+        return decoder.scan(self.tree, low, high, reverse=reverse)
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:
         """The newest version in the range, deletions included; 0 if nothing was ever there."""

@@ -18,7 +18,7 @@ from mynode.base.access import Access
 from mynode.base.certificates import Certificates
 from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
-from mynode.base.limits import PAGE_CACHE_BYTES
+from mynode.base.limits import DECODED_ROWS_BYTES, PAGE_CACHE_BYTES
 from mynode.base.measures import Measures
 from mynode.base.process_memory import process_memory
 from mynode.config import NodeConfig
@@ -28,6 +28,7 @@ from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
 from mynode.node.surroundings import Surroundings, Timing
 from mynode.observability.spans import export_spans
+from mynode.relation.records import ROW_DECODER
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
@@ -148,7 +149,7 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
     certificates = find_certificates(config)
     token = find_token(config)
     advertised = config.members.get(config.node_id, config.advertise or config.listen)
-    cache_bytes = min(PAGE_CACHE_BYTES, config.max_memory // 4)
+    cache_bytes = _divide_memory(config.max_memory)
     with (
         open_files(config.data_dir, identity, segment_bytes=config.log_segment_bytes, cache_bytes=cache_bytes) as files,
         disk_thread() as run_log_work,
@@ -195,3 +196,9 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                 services.append(partial(export_spans, config.otlp_traces_url, identity, node.standings, node.tracer))
             await run_until_cancelled(node, *services)
             log.info("node stopped", node=config.node_id)
+
+
+def _divide_memory(max_bytes: int) -> int:
+    """Set the limit for decoded rows, and return that for the page cache."""
+    ROW_DECODER.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 8)
+    return min(PAGE_CACHE_BYTES, max_bytes // 4)

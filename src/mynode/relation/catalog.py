@@ -70,7 +70,7 @@ from mynode.relation.roles import (
     with_grant,
 )
 from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
-from mynode.values.types import SqlType, enum_type, is_comparable
+from mynode.values.types import is_comparable
 
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
@@ -514,12 +514,6 @@ def _need_temporary(transaction: Transaction, schema: str) -> None:
     """Create the schema of a session's temporary tables, if this is one and its first table comes now."""
     if is_temporary(schema) and transaction.get(schema_record_key(schema, transaction.database)) is None:
         put_schema(transaction, with_owner(transaction, Schema(NO_ID, schema)))
-
-
-def with_oids(transaction: Transaction, type_: SqlType) -> SqlType:
-    """A new enumerated type with the oids of itself and of its arrays."""
-    oid, array_oid = (FIRST_OID + new_id(transaction) for _ in range(2))
-    return enum_type(type_.name, oid, array_oid, type_.labels)
 
 
 def drop_schema(transaction: Transaction, name: str) -> None:

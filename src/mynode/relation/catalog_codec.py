@@ -8,7 +8,7 @@
 | use         | name in the text, key now, columns (name in the text, slot)                                          |
 | type        | a map with name, oid, array_oid and labels for an enumerated type, otherwise its name as text        |
 | schema      | format (3), id, name; types: name, type; not_null, default, checks (names and conditions);           |
-|             | a record of `public` that has no name means that it was dropped                |
+|             | id, base. A column can have such a domain. A record of `public` without a name means it was dropped |
 | database    | format (3); its owner and privileges                                                                 |
 | sequence    | format (3), sequence: id, counter, name, type, first, start, minimum, maximum; increment, cache      |
 |             | (default: 1), cycles (default: false), belongs_to (key, slot), schema (default: public)              |
@@ -34,6 +34,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import lru_cache
 from typing import Any, Final, TypeAlias
+from zlib import crc32
 
 import msgpack
 
@@ -214,12 +215,17 @@ def _encode_user_type(type_: UserType) -> _Fields:
     if type_.owner != SUPERUSER_ID:
         fields["owner"] = type_.owner
     checks = [(check.name, check.condition) for check in type_.checks]
-    return _without_defaults({**fields, "default": type_.default, "checks": checks}, required=("name",))
+    more = {"id": type_.id, "base": type_.base and _encode_user_type(type_.base), "comment": type_.comment}
+    return _without_defaults({**fields, "default": type_.default, "checks": checks, **more}, required=("name",))
 
 
 def _decode_user_type(fields: _Fields) -> UserType:
     checks = tuple(Check(*check) for check in fields.get("checks", ()))
-    return UserType(**{**fields, "type": _decode_type(fields["type"]), "checks": checks})
+    base = _decode_user_type(fields["base"]) if "base" in fields else None
+    found = UserType(**{**fields, "type": _decode_type(fields["type"]), "checks": checks, "base": base})
+    if found.id is None and found.name != found.type.name:  # The first domains were stored without an oid.
+        return replace(found, id=crc32(found.name.encode()) | 2**31)
+    return found
 
 
 def encode_database(database: Database) -> bytes:
@@ -262,6 +268,7 @@ def _encode_column(column: Column, table: RelationKey) -> _Fields:
             "counter": sequence and sequence == usual and sequence.counter,
             "missing": None if column.missing is None else encode_record((column.missing,)),
             "comment": column.comment,
+            "domain": column.domain and _encode_user_type(column.domain),
             "first_number": sequence and sequence == usual and sequence.first != 1 and sequence.first,
             "sequence": sequence and sequence != usual and _sequence_fields(sequence),
             "generated": column.generated,
@@ -284,6 +291,8 @@ def _decode_column(fields: _Fields, table: RelationKey) -> Column:
         fields.get("comment"),
         fields.get("generated"),
     )
+    if "domain" in fields:
+        column = replace(column, domain=_decode_user_type(fields["domain"]))
     if "sequence" in fields:
         return replace(column, sequence=_decode_sequence(fields["sequence"]))
     if "counter" in fields:

@@ -25,12 +25,13 @@ import msgpack
 
 from mynode.base.limits import MAX_ROW_BYTES, MIB
 from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.mvcc.decoded import Decoder
 from mynode.relation.schema import Table
 from mynode.values.packing import pack, unpack_value
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 RecordDecoder: TypeAlias = Callable[[bytes], Row]
-RecordsDecoder: TypeAlias = Callable[[Sequence[bytes]], list[Row]]
 RecordEncoder: TypeAlias = Callable[[Row], bytes]
 
 _ARRAY_CODE: Final = 0xDD
@@ -51,6 +52,10 @@ def decode_records(records: Sequence[bytes]) -> list[Row]:
     return list(rows)
 
 
+ROW_DECODER: Final = Decoder(decode_records, estimated_bytes)
+"""Decodes the records of all scans in this process."""
+
+
 def encode_record(values: Row) -> bytes:
     """The record of the values by slot. Raises `ProgramLimitExceededError` if it exceeds `limits.MAX_ROW_BYTES`."""
     record = pack(values)
@@ -61,25 +66,23 @@ def encode_record(values: Row) -> bytes:
 
 def record_decoder(table: Table) -> RecordDecoder:
     """A function from a record to its row, which has one value for each column."""
-    slots = tuple(column.slot for column in table.columns)
+    arrange = arranger(table)
+    return decode_record if arrange is None else lambda record: arrange(decode_record(record))
+
+
+def arranger(table: Table) -> Callable[[Row], Row] | None:
+    """A function from the values by slot to the row; None if they are the same."""
+    slots = [column.slot for column in table.columns]
+    pick: Callable[[Row], Row] = (
+        itemgetter(*slots) if len(slots) > 1 else lambda values: tuple([values[slot] for slot in slots])
+    )
     if table.shortest_record >= table.slots:
-        return decode_record if _is_identity(table) else _picker(decode_record, slots)
+        return None if _is_identity(table) else pick
     missing: list[Value] = [None] * table.slots
     for column in table.columns:
         missing[column.slot] = column.missing
     padding = tuple(missing)
-
-    def decode_padded(record: bytes) -> Row:
-        values = decode_record(record)
-        return values + padding[len(values) :]
-
-    return decode_padded if _is_identity(table) else _picker(decode_padded, slots)
-
-
-def records_decoder(table: Table) -> RecordsDecoder:
-    """A function from many records to their rows."""
-    decode = record_decoder(table)
-    return decode_records if decode is decode_record else lambda records: list(map(decode, records))
+    return lambda values: pick(values + padding[len(values) :])
 
 
 def record_encoder(table: Table) -> RecordEncoder:
@@ -100,20 +103,3 @@ def record_encoder(table: Table) -> RecordEncoder:
 def _is_identity(table: Table) -> bool:
     """Whether a complete record is the row itself."""
     return [column.slot for column in table.columns] == list(range(table.slots))
-
-
-def _picker(decode: RecordDecoder, slots: tuple[int, ...]) -> RecordDecoder:
-    if len(slots) > 1:
-        pick = itemgetter(*slots)
-
-        def decode_some(record: bytes) -> Row:
-            row: Row = pick(decode(record))
-            return row
-
-        return decode_some
-
-    def decode_few(record: bytes) -> Row:
-        values = decode(record)
-        return tuple([values[slot] for slot in slots])
-
-    return decode_few

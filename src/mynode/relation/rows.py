@@ -16,7 +16,7 @@ from mynode.relation.catalog_codec import encode_table
 from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
 from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, row_prefix, table_record_key
 from mynode.relation.paths import primary_key_encoder
-from mynode.relation.records import record_decoder, record_encoder, records_decoder
+from mynode.relation.records import arranger, record_decoder, record_encoder
 from mynode.relation.schema import Table
 from mynode.values.types import Row
 
@@ -29,7 +29,7 @@ class TableRows:
         encode_key: from the values of the primary key to the key of the row. Fewer values give the prefix of all rows
             that begin with them. Without a primary key, it is undefined.
         encode, decode: from a row to its record, and back. `encode` raises `ProgramLimitExceededError`.
-        decode_all: from many records to their rows.
+        arrange: see `records.arranger`.
         indexes: all indexes, ready or not. Change rows only through this object, which maintains them.
         catalog_record: the table's record in the catalog, as it was when this object was created.
     """
@@ -37,9 +37,9 @@ class TableRows:
     __slots__ = (
         "_key_columns",
         "_table_key",
+        "arrange",
         "catalog_record",
         "decode",
-        "decode_all",
         "encode",
         "encode_key",
         "high",
@@ -55,7 +55,7 @@ class TableRows:
         self.high = self.low + ABOVE
         self.encode = record_encoder(table)
         self.decode = record_decoder(table)
-        self.decode_all = records_decoder(table)
+        self.arrange = arranger(table)
         self.catalog_record = encode_table(table)
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
         self._key_columns = table.primary_key.columns if table.primary_key else ()
@@ -65,7 +65,6 @@ class TableRows:
         """The same rows for a query that needs no columns, such as count(*): each row is read as an empty one."""
         rows = copy(self)
         rows.decode = lambda _: ()
-        rows.decode_all = lambda records: [()] * len(records)
         return rows
 
     def is_current(self, transaction: Transaction) -> bool:

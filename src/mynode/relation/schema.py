@@ -105,6 +105,7 @@ class Column(Frozen):
         slot: the index of the column's value in a row's record; see `records`.
         default: SQL text of the expression for rows without a value in this column; None means NULL.
         generated: SQL text of the expression that computes a generated column from others of the same row.
+        domain: a copy of the column's domain, if it has one. Then `type` is that of the domain's values.
         identity: set if the column takes a number from `sequence` where no value is given.
         missing: the column's value in rows that were written before the column was added.
         comment: of COMMENT ON; other objects have one, too.
@@ -120,6 +121,7 @@ class Column(Frozen):
     missing: Value = None
     comment: str | None = None
     generated: str | None = None
+    domain: UserType | None = None
 
 
 class PrimaryKey(Frozen):
@@ -332,10 +334,11 @@ class View(Frozen):
 class UserType(Frozen):
     """A type of a schema: an enumerated type, or a domain.
 
-    A column of a domain has its type and its rules, in which VALUE stands for the column.
-
     Attributes:
         type: the enumerated type itself, or that of the domain's values.
+        not_null, default, checks: the rules of a domain. In conditions, VALUE stands for the value.
+        id: the oid of a domain, which is 0 until it is stored; None for an enumerated type.
+        base: a copy of the domain on which this one is based, if there is one.
     """
 
     name: str
@@ -344,6 +347,23 @@ class UserType(Frozen):
     default: str | None = None
     checks: tuple[Check, ...] = ()
     owner: int = SUPERUSER_ID
+    id: int | None = None
+    base: UserType | None = None
+    comment: str | None = None
+
+    @property
+    def is_domain(self) -> bool:
+        """Whether it is a domain rather than an enumerated type."""
+        return self.id is not None
+
+    @property
+    def oid(self) -> int:
+        """Its number in `pg_type`."""
+        return self.type.oid if self.id is None else self.id
+
+    def lineage(self) -> tuple[UserType, ...]:
+        """The domains on which this one is based, and then this one."""
+        return (self,) if self.base is None else (*self.base.lineage(), self)
 
 
 class Schema(Frozen):

@@ -23,9 +23,10 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedError, InvalidCursorNameError
 from mynode.session.api import ColumnInfo, Row
 from mynode.sql.engine import ParsedStatement
-from mynode.sql.execution.context import Execution, Memory, estimated_bytes
+from mynode.sql.execution.context import Execution, Memory
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax.ast import DeclareCursor, FetchFrom
+from mynode.values.sizes import estimated_bytes
 
 KEPT_UNASKED_BYTES: Final = 1 * MIB
 """Without SCROLL and NO SCROLL, FETCH can go backwards as long as the rows need at most this much memory."""

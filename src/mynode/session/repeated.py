@@ -26,7 +26,8 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counters import NumbersNeeded
 from mynode.session.api import Completion, Row
-from mynode.sql.execution.context import Execution, estimated_bytes, in_batches
+from mynode.sql.execution.context import Execution, in_batches
+from mynode.values.sizes import estimated_bytes
 
 LONGEST: Final = timedelta(seconds=1)
 """No run begins later than this: each run can take as long as any other statement."""

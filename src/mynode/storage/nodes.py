@@ -110,9 +110,10 @@ class Leaf:
         owner: the number of the edit that may change the node in place.
         place: where the node is in the page file; None while it is dirty.
         long: the long values by key, None if there never were any. Their records have an empty value instead.
+        decoded: belongs to `mvcc.decoded`.
     """
 
-    __slots__ = ("keys", "long", "owner", "place", "records")
+    __slots__ = ("__weakref__", "decoded", "keys", "long", "owner", "place", "records")
 
     def __init__(
         self, owner: int, keys: list[bytes], records: list[Record], long: dict[bytes, LongValue] | None = None
@@ -121,6 +122,7 @@ class Leaf:
         self.keys = keys
         self.records = records
         self.long = long
+        self.decoded: object = None
         self.place: Place | None = None
 
     def newest_version(self) -> Version:

@@ -220,7 +220,7 @@ class Tree(TreeReader):
         A leaf with long values comes in parts, so that at most about `MAX_PART_BYTES` of them are in memory. The lists
         may belong to the tree, so the caller must not change them.
         """
-        for leaf, first, end in self._leaves(low, high, reverse=reverse):
+        for leaf, first, end in self.leaves(low, high, reverse=reverse):
             keys, records = leaf.keys, leaf.records
             if end - first < len(keys):
                 keys, records = keys[first:end], records[first:end]
@@ -233,17 +233,17 @@ class Tree(TreeReader):
 
     def count_in(self, low: bytes, high: bytes | None) -> int:
         """The number of records, tombstones included, with low <= key < high. Reads all their leaves."""
-        return sum(end - first for _, first, end in self._leaves(low, high))
+        return sum(end - first for _, first, end in self.leaves(low, high))
 
     def tombstones(self, low: bytes, high: bytes | None) -> Iterator[tuple[bytes, Version]]:
         """All tombstones with low <= key < high, in key order. Does not read pages that have no tombstones below
         them."""
-        for leaf, first, end in self._leaves(low, high, with_tombstones=True):
+        for leaf, first, end in self.leaves(low, high, with_tombstones=True):
             for key, (version, value) in zip(leaf.keys[first:end], leaf.records[first:end], strict=True):
                 if value is None:
                     yield key, version
 
-    def _leaves(
+    def leaves(
         self, low: bytes, high: bytes | None, *, reverse: bool = False, with_tombstones: bool = False
     ) -> Iterator[tuple[Leaf, int, int]]:
         """The leaves that may hold keys of the range, each with the slots where these keys begin and end."""
@@ -265,7 +265,10 @@ class Tree(TreeReader):
                 stack.append(reversed(children) if reverse else iter(children))
             else:
                 keys = node.keys
-                yield node, bisect_left(keys, low), len(keys) if high is None else bisect_left(keys, high)
+                if keys and low <= keys[0] and (high is None or keys[-1] < high):
+                    yield node, 0, len(keys)
+                else:
+                    yield node, bisect_left(keys, low), len(keys) if high is None else bisect_left(keys, high)
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if an invariant of the class does not hold; reads every node."""

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from decimal import Decimal
 from math import prod
 from typing import Any, Final, TypeAlias
 
@@ -25,13 +26,16 @@ from mynode.base.sql_errors import (
     InvalidTextRepresentationError,
     ProgramLimitExceededError,
 )
+from mynode.values.documents import Json
 from mynode.values.portions import joined
+from mynode.values.records import Record
 from mynode.values.types import Value
 
 Array: TypeAlias = tuple[Any, ...]
 
 MAX_DIMENSIONS: Final = 6
 MAX_ELEMENTS: Final = MAX_ROW_BYTES // 4
+_SHORT_NUMERIC_BYTES: Final = Decimal().__sizeof__()
 _FEW: Final = 1_000
 _TOKEN: Final = re.compile(
     r'\s*(?:([{},])|"((?:[^"\\]|\\.)*+)"|((?:[^\s{},"\\]|\\.)(?:[^{},"\\]|\\.)*+))', re.ASCII | re.DOTALL
@@ -78,7 +82,7 @@ def within_limits(array: Array) -> Array:
     The elements can share memory, so the array can be much larger in a row than here.
     """
     count = prod(dimensions(array))
-    if count <= _FEW and not any(isinstance(element, str | bytes | tuple) for element in array):
+    if count <= _FEW and not any(isinstance(element, str | bytes | tuple | Json | Record) for element in array):
         return array
     if count > MAX_ELEMENTS or sum(map(_length, elements(array))) > MAX_ROW_BYTES:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
@@ -86,7 +90,13 @@ def within_limits(array: Array) -> Array:
 
 
 def _length(value: Value) -> int:
-    return len(value) if isinstance(value, str | bytes) else 1
+    if isinstance(value, str | bytes):
+        return len(value)
+    if isinstance(value, Json):
+        return len(value.text)
+    if isinstance(value, Record | tuple):
+        return sum(map(_length, with_pauses(value.values if isinstance(value, Record) else value)))
+    return 1 + abs(value.adjusted()) + value.__sizeof__() - _SHORT_NUMERIC_BYTES if isinstance(value, Decimal) else 1
 
 
 def even(array: Array) -> Array:

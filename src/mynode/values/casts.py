@@ -58,6 +58,7 @@ from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
 from mynode.values.portions import strip
 from mynode.values.reals import exact, to_real
+from mynode.values.records import Record
 from mynode.values.text import format_text, parse_text, shortened, to_char_byte, to_name
 from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import (
@@ -342,9 +343,27 @@ def _of_enum(source: SqlType, target: SqlType) -> Cast | None:
 
 @lru_cache(_KEPT_CASTS)
 def _between_rows(source: SqlType, target: SqlType) -> Cast | None:
-    """The cast between row values whose entries differ in their names only."""
-    is_same = target is RECORD or [type_ for _, type_ in source.fields] == [type_ for _, type_ in target.fields]
-    return Cast(source, target, CastLevel.IMPLICIT, _same) if is_same else None
+    """The cast between row values, entry by entry."""
+    if target is RECORD:
+        return Cast(source, target, CastLevel.IMPLICIT, _same)
+    casts = [
+        cast
+        for (_, old), (_, new) in zip(source.fields, target.fields, strict=False)
+        if (
+            cast := Cast(old, new, CastLevel.IMPLICIT, _same) if old is new else find_cast(old, new, CastLevel.EXPLICIT)
+        )
+    ]
+    if not len(casts) == len(source.fields) == len(target.fields) or any(
+        cast.target in REGISTERED and cast.source is not cast.target for cast in casts
+    ):
+        return None
+    names = tuple(name for name, _ in target.fields)
+
+    def convert(row: Record) -> Record:
+        pairs = zip(casts, row.values, strict=True)
+        return Record(names, tuple([None if value is None else cast.convert(value) for cast, value in pairs]))
+
+    return Cast(source, target, max(cast.level for cast in casts), convert)
 
 
 @lru_cache(1_024)

@@ -15,7 +15,7 @@ from typing import Any, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.values.records import Record
-from mynode.values.types import Value
+from mynode.values.types import SqlType, Value
 
 OrderKey: TypeAlias = tuple[object, ...]
 
@@ -42,6 +42,26 @@ def order_key(value: Value) -> OrderKey:
     if isinstance(value, tuple):
         return (1.5, ArrayKey(value))  # In another array it comes after all values, before NULL.
     return (0, value)
+
+
+def has_labels(type_: SqlType) -> bool:
+    """Whether values of this type are labels of an enumerated type, or contain some."""
+    single = type_.element or type_
+    return bool(single.labels) or any(has_labels(entry) for _, entry in single.fields)
+
+
+def order_key_for(type_: SqlType) -> Callable[[Value], OrderKey]:
+    """`order_key` for any type. Labels are texts in Python, but their order is that of their type."""
+    return (lambda value: order_key(_numbered(value, type_))) if has_labels(type_) else order_key
+
+
+def _numbered(value: Value, type_: SqlType) -> Value:
+    single = type_.element or type_
+    if isinstance(value, tuple):
+        return tuple([_numbered(element, single) for element in with_pauses(value)])
+    if isinstance(value, Record):
+        return tuple(map(_numbered, value.values, [entry for _, entry in single.fields]))
+    return single.labels.index(value) if single.labels and value is not None else value
 
 
 class ArrayKey:

@@ -146,7 +146,10 @@ class _Reader:
         """Read the usual form or that of the SQL standard."""
         unit = ""
         is_ago = False
-        for field in reversed(_with_signs(_fields(text))):
+        found = _fields(text)
+        if not found:
+            raise _WrongForm
+        for field in reversed(_with_signs(found)):
             match field.lastgroup:
                 case "clock":
                     self._add_clock(field, has_minutes_first)

@@ -15,6 +15,7 @@ from mynode.base.invariant import invariant
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
+    FeatureNotSupportedError,
     InvalidTextRepresentationError,
     NumericOutOfRangeError,
     SqlError,
@@ -113,6 +114,8 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
     if target.category is Category.ENUM and text not in target.labels:
         raise InvalidTextRepresentationError(f'invalid input value for enum {target}: "{shortened(text)}"')
     if parse is None:
+        if target.fields:
+            raise FeatureNotSupportedError("row values cannot be read from text", hint="Use ROW(a, b).")
         return text if target.element is None else _parse_array(text, target, now)
     if len(text) > _MOST_CHARS and target not in _OF_ANY_LENGTH:
         text = strip(text, _SPACES)

@@ -66,6 +66,18 @@ _ABBREVIATIONS: Final = {
 }
 """PostgreSQL's, by minutes east of UTC, without those that meant several offsets in the course of time."""
 _OFFSETS: Final = {name: minutes for minutes, names in _ABBREVIATIONS.items() for name in names.split()}
+_CHANGING: Final = {
+    "art": "America/Argentina/Buenos_Aires",
+    "irkt": "Asia/Irkutsk",
+    "krat": "Asia/Krasnoyarsk",
+    "msk": "Europe/Moscow",
+    "novt": "Asia/Novosibirsk",
+    "sgt": "Asia/Singapore",
+    "vet": "America/Caracas",
+    "vlat": "Asia/Vladivostok",
+    "yekt": "Asia/Yekaterinburg",
+}
+"""The most common of the others. Each means the local time of a place that no longer has summer time."""
 _POSIX: Final = re.compile(r"(?:[A-Za-z]*|<[A-Za-z0-9:+-]+>)([+-]?)(\d{1,2})(?::(\d\d)(?::(\d\d))?)?", re.ASCII)
 _OFFSET: Final = re.compile(r"([+-])\s*(\d+)(?::(\d*)(?::(\d*))?)?")
 _LONGEST_NAME: Final = 255
@@ -148,6 +160,7 @@ def _zone(name: str) -> tzinfo | None:
     minutes = _OFFSETS.get(name.lower().removeprefix("etc/"))
     if minutes is not None:
         return timezone(timedelta(minutes=minutes)) if minutes else UTC
+    name = _CHANGING.get(name.lower(), name)
     for spelling in (name, name.title(), name.upper()):  # the usual ones, without a look at the whole database
         with suppress(ValueError, OSError, KeyError):  # no name of a file, a directory, not found
             return ZoneInfo(spelling)

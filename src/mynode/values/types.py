@@ -52,7 +52,12 @@ from functools import cache, lru_cache
 from typing import Any, Final, TypeAlias
 from weakref import WeakValueDictionary
 
-from mynode.base.sql_errors import DatatypeMismatchError, InvalidParameterValueError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    DatatypeMismatchError,
+    InvalidParameterValueError,
+    ProgramLimitExceededError,
+    SqlSyntaxError,
+)
 from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
 from mynode.values.intervals import FIELDS, FULL_PRECISION, Interval
@@ -225,6 +230,7 @@ ANY_ARRAY: Final = SqlType("anyarray", 2277, 0, -1, Category.ARRAY)
 
 RECORD: Final = SqlType("record", 2249, 2287)
 """The type of a whole row as one value. `record_of` makes the types whose entries are known."""
+_MOST_ENTRIES: Final = 4_096
 _KEPT_RECORDS: Final = 1_024
 SAME_AS_TEXT: Final = (VARCHAR, NAME, CHAR_BYTE)
 """Types without operators and functions of their own.
@@ -250,7 +256,15 @@ COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in 
 
 @lru_cache(_KEPT_RECORDS)
 def record_of(fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
-    """The type of row values (see `records`) whose entries have these names and types."""
+    """The type of row values (see `records`) whose entries have these names and types.
+
+    Raises `ProgramLimitExceededError`: with `ROW(r, r)`, a short statement could double a type's size again and again.
+    """
+    entries = [type_ for _, type_ in fields]
+    for entry in entries:  # the list grows during the loop
+        entries += [type_ for _, type_ in (entry.element or entry).fields]
+        if len(entries) > _MOST_ENTRIES:
+            raise ProgramLimitExceededError(f"a row value has at most {_MOST_ENTRIES:,} entries, including nested ones")
     return replace(RECORD, fields=fields)
 
 

@@ -15,7 +15,6 @@ from mynode.relation.records import (
     encode_record,
     record_decoder,
     record_encoder,
-    records_decoder,
 )
 from mynode.relation.schema import Column, Table, new_table
 from mynode.values.types import INTEGER, TEXT, Row, Value
@@ -87,5 +86,3 @@ def test_any_changes_of_a_table_leave_the_rest_of_its_rows(changes: list[int | N
         decode = record_decoder(table)
         for record, values in written:
             assert decode(record) == tuple(values[column.name] for column in table.columns)
-        records = [record for record, _ in written]
-        assert records_decoder(table)(records) == [decode(record) for record in records]

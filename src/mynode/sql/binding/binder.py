@@ -19,19 +19,19 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
     GroupingError,
-    UndefinedFunctionError,
     WindowingError,
 )
 from mynode.sql import plan
 from mynode.sql.binding.aggregate_calls import aggregate_call, check_plain_call, grouping_call
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
+from mynode.sql.binding.domains import in_domain
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
-from mynode.sql.binding.names import resolve_type
+from mynode.sql.binding.names import domain_named, resolve_type
 from mynode.sql.binding.ordered_sets import ordered_set
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated
+from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if
 from mynode.sql.binding.row_values import (
     COMPARISONS,
     Row,
@@ -48,7 +48,7 @@ from mynode.sql.binding.row_values import (
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
-from mynode.sql.binding.typed_calls import TypedCalls, has_own_concatenation
+from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
@@ -83,7 +83,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import BOOLEAN, OID, RECORD, TEXT, TEXTS, UNKNOWN, SqlType
+from mynode.values.types import BOOLEAN, OID, RECORD, TEXT, UNKNOWN, SqlType
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
@@ -196,7 +196,7 @@ class Binder:
             case ast.FunctionCall():
                 return self._call(node)
             case ast.RowValue():
-                return row_value([self.value(entry) for entry in node.entries])
+                return row_value(list(map(self.settled, self._entries(node))))
             case ast.WholeRow():
                 return self._whole_row(node.table, node.position) or ColumnValue(
                     self._scope.column(node.table, "*", node.position)
@@ -318,24 +318,21 @@ class Binder:
         for node in nodes:
             match node:
                 case ast.RowValue():
-                    rows.append([self.bind(entry) for entry in node.entries])
+                    rows.append(list(self._entries(node)))
                 case ast.ScalarSubquery(query):
                     rows.append(self.row_of(query))
                 case _:
                     return None
         return rows
 
-    def _operator(self, symbol: str, operands: Sequence[ast.Expression], position: int) -> Expression:
-        bound = [self.bind(operand) for operand in operands]
-        if symbol == "||" and not has_own_concatenation([operand.type for operand in bound]):
-            bound = [self._as_text(operand, bound, position) for operand in bound]
-        return self._calls.operator(symbol, bound, _positions(operands), position)
+    def _entries(self, row: ast.RowValue) -> Iterator[Expression]:
+        """The entries of a row. In `ROW(t.*, 1)`, each column of `t` is one."""
+        for entry in row.entries:
+            bound = self.bind(entry)
+            yield from entries_of(bound) if isinstance(entry, ast.WholeRow) and bound.type.fields else (bound,)
 
-    def _as_text(self, operand: Expression, operands: Sequence[Expression], position: int) -> Expression:
-        """An operand of `||`. If the other one is text, this one can have any type."""
-        if not any(other.type in (*TEXTS, UNKNOWN) for other in operands):
-            return operand
-        return self._calls.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position)
+    def _operator(self, symbol: str, operands: Sequence[ast.Expression], position: int) -> Expression:
+        return self._calls.operator(symbol, list(map(self.bind, operands)), _positions(operands), position)
 
     def _chain(self, node: ast.Chain) -> Expression:
         chain_id, before = self._ids.id(), self._previous
@@ -421,7 +418,7 @@ class Binder:
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
-        return coerced
+        return in_domain(coerced, domain_named(node.type), self._ids, check_condition)
 
     def _array(self, node: ast.ArrayValue, wanted: SqlType | None) -> Expression:
         parts = [
@@ -430,7 +427,8 @@ class Binder:
         return array_value(self._calls, parts, _positions(node.elements), wanted, node.position)
 
     def _compared_with_array(self, node: ast.ArrayComparison) -> Expression:
-        if isinstance(node.array, ast.ScalarSubquery):  # `ANY ((SELECT ...))` means the rows, unless they are arrays.
+        """`ANY ((SELECT ...))` and `ANY (ARRAY(SELECT ...))` mean the rows of the query, unless they are arrays."""
+        if isinstance(node.array, ast.ScalarSubquery | ast.ArrayQuery) and node.operator.value in COMPARISONS:
             query = node.array.query
             if self.subquery(query).columns[0].type.element is None:
                 return self._subquery_value(
@@ -461,7 +459,7 @@ class Binder:
                 operands, common = self._same_type(node.arguments, node.name.upper(), node)
                 return Call(choice(node.name, common), operands)
             case "nullif":
-                return self._nullif(node)
+                return null_if(self._calls, list(map(self.bind, node.arguments)), node.position)
             case "grouping":
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:
@@ -491,18 +489,11 @@ class Binder:
             raise FeatureNotSupportedError(
                 f"{kind} function calls cannot contain set-returning function calls", position=position
             )
-        if self.aggregates_in is not None:
+        if self.aggregates_in not in (None, "GROUP BY"):
             raise FeatureNotSupportedError(
                 f"set-returning functions are not allowed in {self.aggregates_in}", position=position
             )
         return self._results.column_of_rows(call, position)
-
-    def _nullif(self, node: ast.FunctionCall) -> Expression:
-        if len(node.arguments) != 2:
-            raise UndefinedFunctionError("NULLIF takes two arguments", position=node.position)
-        left, right = (self.bind(argument) for argument in node.arguments)
-        left, right, _ = self._calls.compared("=", left, right, node.position)
-        return Call(choice("nullif", left.type), (left, right))
 
     def _over_window(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> Expression:
         if self.in_aggregate:
@@ -582,6 +573,11 @@ class Binder:
     ) -> tuple[tuple[Expression, ...], SqlType]:
         bound = [self.bind(part) for part in nodes]
         return self._calls.same_type(bound, _positions(nodes), construct, node.position)
+
+
+def check_condition(scope: Scope, node: ast.Expression, ids: ColumnIds) -> Expression:
+    """The condition of a CHECK constraint. Raises `SqlError`."""
+    return Binder(scope, ParameterTypes({}), ids, "check constraints").condition(node, "CHECK")
 
 
 def _positions(nodes: Iterable[ast.Expression]) -> list[int]:

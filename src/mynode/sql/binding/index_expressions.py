@@ -11,6 +11,7 @@ from itertools import count
 from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.implied_names import implied_name
+from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, substitute
@@ -30,7 +31,7 @@ class BoundIndex:
 
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
-    with in_utc():
+    with in_utc(), types_of(table):
         keys = tuple(
             ColumnValue(columns[column.position])
             if column.expression is None

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import re
 from collections import abc
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import replace
 from difflib import get_close_matches
 from typing import Final
 
@@ -38,15 +40,16 @@ from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import RESERVED
-from mynode.sql.syntax.other_databases import hint_for_type
-from mynode.values.types import TYPE_NAMES, SqlType, array_of, is_stored, type_named
+from mynode.sql.syntax.other_databases import hint_for_type, refuse_full_text
+from mynode.values.types import TYPE_NAMES, SqlType, array_of, is_stored, record_of, type_named
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
 _PLAIN: Final = re.compile("[a-z_][a-z0-9_]*")
 
 
-_TYPES: Final[ContextVar[Mapping[str, Schema]]] = ContextVar("schemas with the types of the statement")
+_TYPES: Final[ContextVar[Catalog]] = ContextVar("catalog with the types of the statement")
+_TYPES_OF_TABLE: Final[ContextVar[list[UserType]]] = ContextVar("see types_of")
 
 
 class TableNames:
@@ -66,7 +69,7 @@ class TableNames:
 
     def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
-        _TYPES.set(catalog.schemas)
+        _TYPES.set(catalog)
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
@@ -264,6 +267,7 @@ def find_column(table: Table, name: str, position: int) -> int:
 
 def undefined_type(name: str, position: int) -> UndefinedTypeError:
     """The error for the name of an unknown type."""
+    refuse_full_text(name, position)
     near = get_close_matches(name.upper(), sorted(TYPE_NAMES), 1, cutoff=0.7)
     hint = hint_for_type(name) or (f"Perhaps you meant {near[0]}." if near else None)
     return UndefinedTypeError(f'type "{name}" does not exist', position=position, hint=hint)
@@ -277,13 +281,58 @@ def resolve_column_type(name: ast.TypeName) -> SqlType:
     return found
 
 
-def user_type(name: ast.TypeName) -> UserType | None:
+def user_type_with_schema(name: ast.TypeName) -> tuple[Schema, UserType] | None:
     """The enumerated type or domain with this name, if there is one in the schema or on the search path."""
-    schemas = _TYPES.get({})
+    catalog = _TYPES.get(None)
+    if catalog is None or (name.schema is None and name.name.upper() in TYPE_NAMES):
+        return None
+    for schema in map(catalog.schemas.get, search_path() if name.schema is None else (real_schema(name.schema),)):
+        for type_ in schema.types if schema else ():
+            if schema and type_.name == name.name:
+                return schema, type_
+    return None
+
+
+@contextmanager
+def types_of(table: Table) -> Iterator[None]:
+    """In this block, names of types mean those of the table's columns. So its indexes work without a catalog."""
+    enums = [single for column in table.columns if (single := column.type.element or column.type).labels]
+    known = [*(UserType(enum.name, enum) for enum in enums), *(each.domain for each in table.columns if each.domain)]
+    token = _TYPES_OF_TABLE.set(known)
+    try:
+        yield
+    finally:
+        _TYPES_OF_TABLE.reset(token)
+
+
+def _user_type(name: ast.TypeName) -> UserType | None:
+    for known in _TYPES_OF_TABLE.get(()):
+        if known.name == name.name:
+            return known
+    found = user_type_with_schema(name)
+    return None if found is None else found[1]
+
+
+def domain_named(name: ast.TypeName) -> UserType | None:
+    """The domain with this name, if it is one. Raises `FeatureNotSupportedError` for an array of it."""
+    found = _user_type(name)
+    if found is None or not found.is_domain:
+        return None
+    if name.is_array:
+        raise FeatureNotSupportedError(
+            "arrays of domains are not supported yet",
+            position=name.position,
+            hint="Use a domain whose type is an array.",
+        )
+    return replace(found, comment=None)
+
+
+def _row_type(name: ast.TypeName) -> SqlType | None:
+    """The type of the rows of the table with this name, as in `NULL::city`."""
+    catalog = _TYPES.get(None)
     for schema in search_path() if name.schema is None else (real_schema(name.schema),):
-        for type_ in schemas[schema].types if schema in schemas else ():
-            if type_.name == name.name:
-                return type_
+        if catalog is not None and (table := catalog.tables.get(relation_key(schema, name.name))) and table.columns:
+            return record_of(tuple((column.name, column.type.base) for column in table.columns))
     return None
 
 
@@ -291,8 +340,9 @@ def resolve_type(name: ast.TypeName) -> SqlType:
     """The type with this name. Raises `UndefinedTypeError`, `InvalidParameterValueError` or `SqlSyntaxError`."""
     try:
         found = None if name.schema else type_named(name.name.upper(), name.arguments)
-        if found is None and (own := user_type(name)) is not None:
-            found = own.type
+        if found is None:
+            own = _user_type(name)
+            found = _row_type(name) if own is None else own.type
         if found is not None and name.is_array:
             found = array_of(found)
     except SqlError as error:

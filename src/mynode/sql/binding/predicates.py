@@ -8,11 +8,12 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.registry import resolve_function
-from mynode.sql.plan.expressions import And, Constant, Expression, InList, IsDistinct, Not, Or, is_fixed
+from mynode.sql.plan.expressions import And, Call, Constant, Expression, InList, IsDistinct, Not, Or, is_fixed
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import TEXT, TEXTS, UNKNOWN
+from mynode.values.types import INTEGERS, TEXT, TEXTS, UNKNOWN
 
 
 def negated(expression: Expression, is_negated: bool) -> Expression:
@@ -65,3 +66,12 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
         )
     function = resolve_function(name, [TEXT, TEXT, TEXT], node.position)
     return negated(calls.applied(function, [*parts, *escape], positions), node.negated)
+
+
+def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int) -> Expression:
+    """NULLIF. Its type is that in which the arguments are compared, but an integer keeps its width."""
+    if len(arguments) != 2:
+        raise UndefinedFunctionError("NULLIF takes two arguments", position=position)
+    left, right, _ = calls.compared("=", arguments[0], arguments[1], position)
+    result = arguments[0].type if arguments[0].type in INTEGERS and left.type in INTEGERS else left.type
+    return calls.coerced(Call(choice("nullif", left.type), (left, right)), result, CastLevel.ASSIGNMENT, position)

@@ -67,6 +67,8 @@ def entry_named(value: Expression, name: str, position: int) -> Expression:
 
 def whole_row(source: Source, case_id: int) -> Expression:
     """The row of a table as one value; NULL if an outer join did not find any."""
+    if source.is_value:
+        return ColumnValue(source.columns[0])
     row = row_value([ColumnValue(column) for column in source.columns], [column.name for column in source.columns])
     if not source.optional:
         return row

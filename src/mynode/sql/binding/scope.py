@@ -62,6 +62,7 @@ class Source:
         row_key: the column with the keys of the rows, in a query that claims them (FOR UPDATE).
         qualified: the name with its schema, as in `schema.table.column`; None if there is an alias.
         optional: an outer join can return rows without it, whose columns are all NULL.
+        is_value: it is a function with one column, so its name means this column rather than a row.
     """
 
     name: str
@@ -71,6 +72,7 @@ class Source:
     row_key: PlanColumn | None = None
     qualified: str | None = None
     optional: bool = False
+    is_value: bool = False
 
     def is_called(self, table: str) -> bool:
         """Whether `table` before a column means this source. It can be a qualified name."""

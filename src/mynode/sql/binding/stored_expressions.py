@@ -13,12 +13,13 @@ from mynode.base.sql_errors import SqlError
 from mynode.relation.names import qualified
 from mynode.relation.schema import Column, Table
 from mynode.sql import plan
-from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.binder import Binder, check_condition
+from mynode.sql.binding.domains import domain_rule
 from mynode.sql.binding.index_expressions import in_utc
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.functions.sequences import next_number
-from mynode.sql.plan.expressions import Call, Constant, Expression, PlanColumn
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import SqlType
@@ -33,16 +34,17 @@ def default_of(column: Column, ids: ColumnIds) -> Expression:
     """The value of the column in a new row for which none is given."""
     if column.identity is not None:
         return Call(next_number(column), ())
-    if column.default is None:
+    default = column.default or (column.domain.default if column.domain else None)
+    if default is None:
         return Constant(None, column.type.base)
     with _without_positions():
-        return bind_default(parse_stored_expression(column.default), column.type, column.name, ids)
+        return bind_default(parse_stored_expression(default), column.type, column.name, ids)
 
 
 def bind_check(node: ast.Expression, table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) -> Expression:
     """The condition of a CHECK constraint, over the table's columns. Raises `SqlError`."""
     scope = Scope((Source(table.name, tuple(columns), qualified=qualified(table.schema, table.name)),))
-    return Binder(scope, ParameterTypes({}), ids, "check constraints").condition(node, "CHECK")
+    return check_condition(scope, node, ids)
 
 
 def bind_generated(
@@ -65,10 +67,18 @@ def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
                 node = parse_stored_expression(column.generated)
                 with in_utc():
                     generated.append((position, bind_generated(node, column, table, columns, ids)))
+        checks += domain_rules(table, columns, ids)
         for check in sorted(table.checks, key=lambda check: check.name):
             condition = bind_check(parse_stored_expression(check.condition), table, columns, ids)
             checks.append(plan.CheckRule(check.name, condition))
     return plan.RowRules(table, columns, tuple(generated), tuple(checks))
+
+
+def domain_rules(table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) -> Iterator[plan.CheckRule]:
+    """A rule for each column with a domain. It has the name of the domain."""
+    for column, value in zip(table.columns, map(ColumnValue, columns), strict=True):
+        if column.domain is not None:
+            yield plan.CheckRule(column.domain.name, domain_rule(value, column.domain, ids, check_condition))
 
 
 @contextmanager

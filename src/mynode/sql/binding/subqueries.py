@@ -70,7 +70,7 @@ def applied(node: plan.QueryNode, pending: Iterable[Pending]) -> plan.QueryNode:
     function whose argument is the result of another one comes after it.
     """
     together: list[tuple[EachRow, PlanColumn]] = []
-    for each in pending:
+    for each in _by_level(list(pending)):
         if isinstance(each.question, EachRow):
             if each.needs() & {column for _, column in together}:
                 node, together = _with_rows(node, together), []
@@ -79,6 +79,18 @@ def applied(node: plan.QueryNode, pending: Iterable[Pending]) -> plan.QueryNode:
             node = plan.Apply(_with_rows(node, together), each.subquery, each.question, each.column)
             together = []
     return _with_rows(node, together)
+
+
+def _by_level(pending: list[Pending]) -> list[Pending]:
+    """The same in an order in which functions are neighbours if they are nested equally deep."""
+    functions = {each.column for each in pending if isinstance(each.question, EachRow)}
+    if len(functions) < 2:
+        return pending
+    levels: dict[PlanColumn, int] = {}
+    for each in pending:
+        below = max((levels.get(column, 0) for column in each.needs()), default=0)
+        levels[each.column] = below + (each.column in functions)
+    return sorted(pending, key=lambda each: (levels[each.column], each.column not in functions))
 
 
 def _with_rows(node: plan.QueryNode, calls: Sequence[tuple[EachRow, PlanColumn]]) -> plan.QueryNode:

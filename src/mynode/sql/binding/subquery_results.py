@@ -14,7 +14,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expression_text import describe_list
-from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, Not, is_nullable
+from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, Not, is_nullable, is_volatile
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, RECORD, SqlType
@@ -152,8 +152,8 @@ class SubqueryResults:
             raise SqlSyntaxError(f"subquery has too {many} columns", position=query.position)
         return self._column_for_any(symbol, bound, subquery, position)
 
-    def column_of_rows(self, call: Call, position: int) -> ColumnValue:
-        """A new column for the values of a function that returns rows. Each value makes a row."""
+    def column_of_rows(self, call: Call, position: int) -> Expression:
+        """The column for the values of a function that returns rows. Each value makes a row."""
         if self._conditional:
             raise FeatureNotSupportedError(
                 "set-returning functions are not allowed where they may not be evaluated, as in CASE", position=position
@@ -162,7 +162,10 @@ class SubqueryResults:
             raise FeatureNotSupportedError(
                 f"{call.function.name} returns several columns", position=position, hint="Call it in FROM."
             )
+        if call in self._known and not is_volatile(call):
+            return self._known[call]
         column = self._ids.column(call.function.name, call.type, nullable=True)
+        self._known[call] = ColumnValue(column)
         self._pending.append(Pending(plan.ValueRows(((),), ()), EachRow(call.arguments, call.function), column))
         return ColumnValue(column)
 

@@ -14,7 +14,19 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.values.casts import CastLevel
-from mynode.values.types import ANY, ANY_ARRAY, BIGINT, INTEGER, JSONB, TEXT, TEXT_ARRAY, UNKNOWN, Category, SqlType
+from mynode.values.types import (
+    ANY,
+    ANY_ARRAY,
+    BIGINT,
+    INTEGER,
+    JSONB,
+    TEXT,
+    TEXT_ARRAY,
+    TEXTS,
+    UNKNOWN,
+    Category,
+    SqlType,
+)
 
 
 class TypedCalls:
@@ -30,8 +42,11 @@ class TypedCalls:
         self._parameters = parameters
 
     def operator(self, symbol: str, operands: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
-        """An operator with one or two operands."""
+        """An operator with one or two operands. If one operand of `||` is text, the other one can have any type."""
         types = [operand.type for operand in operands]
+        if symbol == "||" and not _has_own_concatenation(types) and any(type_ in (*TEXTS, UNKNOWN) for type_ in types):
+            operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
+            types = [operand.type for operand in operands]
         function = resolve_operator(symbol, types, position, untyped_parameter=_has_untyped_parameter(operands))
         return self.applied(function, operands, positions)
 
@@ -97,7 +112,7 @@ class TypedCalls:
         return coerced
 
 
-def has_own_concatenation(types: Sequence[SqlType]) -> bool:
+def _has_own_concatenation(types: Sequence[SqlType]) -> bool:
     """Whether `||` joins arrays or documents, rather than texts."""
     return any(type_.category is Category.ARRAY for type_ in types) or (
         JSONB in types and all(type_ in (JSONB, UNKNOWN) for type_ in types)

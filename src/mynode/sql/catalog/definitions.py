@@ -21,6 +21,7 @@ from mynode.sql.binding.index_expressions import bind_index_expression, in_utc, 
 from mynode.sql.binding.names import quoted, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
+from mynode.sql.functions.catalog import for_showing
 from mynode.sql.functions.formatting import quote_literal
 from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.syntax import ast
@@ -82,6 +83,12 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     return text if condition is None else f"{text} WHERE {condition}"
 
 
+def check_definition(check: Check, *, pretty: bool) -> str:
+    """The same as `constraint_definition`, for a CHECK of a table or domain."""
+    condition = _without_parentheses(for_showing(check.condition))
+    return f"CHECK ({condition})" if pretty else f"CHECK (({condition}))"
+
+
 def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
     """A constraint as in CREATE TABLE, but without its name. Like PostgreSQL, this adds parentheses unless `pretty`."""
     table = constraint.table
@@ -90,9 +97,8 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
         case Index() as index:
             return f"UNIQUE ({_names(table, (column.position for column in index.columns))})"
-        case Check(condition=condition):
-            condition = _without_parentheses(condition)
-            return f"CHECK ({condition})" if pretty else f"CHECK (({condition}))"
+        case Check() as check:
+            return check_definition(check, pretty=pretty)
         case ForeignKey() as foreign:
             columns = _names(table, foreign.columns)
             referenced = ", ".join(map(quoted, foreign.referenced))

@@ -12,14 +12,15 @@ from mynode.relation.names import SearchPath, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.sql.binding.names import quoted
 from mynode.sql.catalog.asked_privileges import has_any_privilege
-from mynode.sql.catalog.definitions import constraint_definition, index_definition
-from mynode.sql.catalog.objects import CatalogObjects, Relation, enums
+from mynode.sql.catalog.definitions import check_definition, constraint_definition, index_definition
+from mynode.sql.catalog.objects import CatalogObjects, Relation
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import system_rows_with
 from mynode.sql.catalog.types import format_type
+from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
-from mynode.values.types import REGCLASS, REGNAMESPACE, REGROLE, SqlType
+from mynode.values.types import REGCLASS, REGNAMESPACE, REGROLE, REGTYPE, SqlType
 
 _SAMPLED: Final = 32
 _LONGEST_NAME: Final = 1_000
@@ -42,17 +43,16 @@ class CatalogFacts:
         return tuple(name for name in search_path() if name in self._objects.schemas)
 
     def format_type(self, oid: int, modifier: int | None) -> str:
-        for schema, enum in enums(self._objects.catalog):
-            if oid in (enum.oid, enum.array_oid):
-                name = quoted(enum.name) if schema in search_path() else f"{quoted(schema)}.{quoted(enum.name)}"
-                return name if oid == enum.oid else f"{name}[]"
-        return format_type(oid, modifier)
+        return self.name_of(REGTYPE, oid) or format_type(oid, modifier)
 
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:
         """The oid of the object with this name. `kind` is REGCLASS for relations, REGROLE for roles, and so on."""
         if kind is REGCLASS:
             relation = self._objects.relation(schema, name)
             return None if relation is None else relation.oid
+        if kind is REGTYPE:
+            oids = {each.name: one.oid for each, one in user_types(self._objects.catalog) if one.name == name}
+            return next(filter(None, map(oids.get, search_path() if schema is None else (schema,))), None)
         table, place = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, place, name, self._objects)
         return int(str(found[0][0])) if found else None
@@ -65,6 +65,12 @@ class CatalogFacts:
                 return None
             name = quoted(relation.name)
             return name if self._objects.is_visible(relation) else f"{quoted(relation.schema)}.{name}"
+        if kind is REGTYPE:
+            for schema, one in user_types(self._objects.catalog):
+                if oid == one.oid or (oid == one.type.array_oid and not one.is_domain):
+                    prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
+                    return prefix + quoted(one.name) + ("" if oid == one.oid else "[]")
+            return None
         table, place = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, 0, oid, self._objects)
         return quoted(str(found[0][place])) if found else None
@@ -75,7 +81,10 @@ class CatalogFacts:
 
     def constraint_definition(self, oid: int, *, pretty: bool) -> str | None:
         constraint = self._objects.constraints.get(oid)
-        return None if constraint is None else constraint_definition(constraint, pretty=pretty)
+        if constraint is not None:
+            return constraint_definition(constraint, pretty=pretty)
+        found = domain_checks(self._objects).get(oid)
+        return None if found is None else check_definition(found[2], pretty=pretty)
 
     def index_definition(self, oid: int, column: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(oid)

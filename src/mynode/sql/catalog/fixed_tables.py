@@ -8,14 +8,15 @@ from typing import Final
 from mynode.base.pausing import pause_if_due
 from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
-from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids, enums
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import C_COLLATION, DEFAULT_COLLATION, type_facts, type_rows
+from mynode.sql.catalog.user_types import label_rows, user_type_rows
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.registry import AGGREGATES, FUNCTIONS
 from mynode.values.arrays import Vector
-from mynode.values.types import ANY, ARRAYS, Row, SqlType, array_of
+from mynode.values.types import ANY, ARRAYS, Row, SqlType
 
 HEAP: Final = 2
 BTREE: Final = 403
@@ -62,17 +63,8 @@ def operator_class(type_: SqlType) -> int:
 
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:
-    yield from ((*row, _CATALOG, OWNER, "b", True, ",", -1) for row in type_rows())
-    for schema, enum in enums(objects.catalog):
-        for row, kind in zip(type_rows((enum, array_of(enum) or enum)), "eb", strict=True):
-            yield *row, objects.schemas[schema], objects.catalog.schemas[schema].owner, kind, True, ",", -1
-
-
-def _labels(objects: CatalogObjects) -> Iterator[Row]:
-    keys = {(str(enum.oid), label): enum for _, enum in enums(objects.catalog) for label in enum.labels}
-    oids = checksum_oids(iter(keys))
-    for (key, label), enum in keys.items():
-        yield oids[key, label], enum.oid, float(enum.labels.index(label) + 1), label
+    yield from ((*row, _CATALOG, OWNER, "b", True, ",", -1, 0, False, None, None) for row in type_rows())
+    yield from user_type_rows(objects)
 
 
 def _functions(_: CatalogObjects) -> Iterator[Row]:
@@ -118,10 +110,11 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_namespace": Filling("oid nspname nspowner nspacl", _schemas),
     "pg_catalog.pg_type": Filling(
         "oid typname typlen typbyval typcategory typispreferred typelem typarray typinput typoutput typreceive typsend "
-        "typalign typstorage typcollation typnamespace typowner typtype typisdefined typdelim typtypmod",
+        "typalign typstorage typcollation typnamespace typowner typtype typisdefined typdelim typtypmod "
+        "typbasetype typnotnull typdefaultbin typdefault",
         _types,
     ),
-    "pg_catalog.pg_enum": Filling("oid enumtypid enumsortorder enumlabel", _labels),
+    "pg_catalog.pg_enum": Filling("oid enumtypid enumsortorder enumlabel", label_rows),
     "pg_catalog.pg_proc": Filling(
         "oid proname prokind proisstrict proretset provolatile pronargs prorettype proargtypes prosrc pronamespace "
         "proowner prolang procost proparallel",

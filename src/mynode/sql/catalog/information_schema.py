@@ -16,6 +16,7 @@ from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_o
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.catalog.view_definition import view_definition
+from mynode.sql.functions.catalog import for_showing
 from mynode.values.types import DATE, FLOAT, INTEGERS, NUMERIC, REAL, TEXTS, Category, Row, SqlType, Value
 
 
@@ -64,10 +65,11 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
         if view is not None:
             for place, shown in enumerate(view.columns, 1):
                 described = (shown.name, place, None, "YES", *_type_columns(catalog, shown.type))
-                yield (*_of(catalog, name), *described, "NO", None, "NEVER", None, "NO", str(place), "NO")
+                yield (*_of(catalog, name), *described, "NO", None, "NEVER", None, "NO", str(place), "NO", None)
             continue
         for place, column in enumerate(catalog.tables[name].columns, 1):
             identity, value = _IDENTITY.get(column.identity), default_of(catalog.tables[name], column)
+            value = value and for_showing(value, DEFAULT_SEARCH_PATH)
             default, generation = (value, None) if column.generated is None else (None, value)
             yield (
                 *(
@@ -86,6 +88,7 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
                     "YES" if generation is None else "NO",
                     str(place),
                     "NO",
+                    column.domain.name if column.domain else None,
                 ),
             )
 
@@ -245,7 +248,7 @@ _FILLED: Final = {
         f"{_TABLE} column_name ordinal_position column_default is_nullable data_type character_maximum_length "
         "numeric_precision numeric_precision_radix numeric_scale datetime_precision udt_catalog udt_schema udt_name "
         "is_identity identity_generation is_generated generation_expression is_updatable dtd_identifier "
-        "is_self_referencing",
+        "is_self_referencing domain_name",
         _column_rows,
     ),
     "sequences": (

@@ -35,7 +35,6 @@ from mynode.relation.schema import (
     View,
 )
 from mynode.sql.catalog.system_tables import INFORMATION_SCHEMA, PG_CATALOG, SystemTable, system_tables
-from mynode.values.types import Category, SqlType
 
 FIRST_ID: Final = FIRST_OID
 _FIRST_CHECKSUM: Final = 2**30
@@ -196,14 +195,6 @@ def objects_of(catalog: Catalog) -> CatalogObjects:
     if found is None:
         found = catalog.derived[CatalogObjects] = CatalogObjects(catalog)
     return found
-
-
-def enums(catalog: Catalog) -> Iterator[tuple[str, SqlType]]:
-    """The enumerated types, each with the name of its schema. Columns of domains have the types of their values."""
-    for name, schema in sorted(catalog.schemas.items()):
-        for one in schema.types:
-            if one.type.category is Category.ENUM and one.type.name == one.name:
-                yield name, one.type
 
 
 def has_default(column: Column) -> bool:

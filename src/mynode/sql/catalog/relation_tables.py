@@ -33,6 +33,7 @@ from mynode.sql.catalog.fixed_tables import BTREE, HEAP, operator_class
 from mynode.sql.catalog.objects import CatalogObjects, Relation, has_default, key_columns
 from mynode.sql.catalog.system_tables import SystemTable
 from mynode.sql.catalog.types import facts_of
+from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.sequences import SEQUENCE_STATE
@@ -40,6 +41,7 @@ from mynode.values.arrays import Vector
 from mynode.values.types import ObjectId, Row, SqlType
 
 CLASS_OID: Final = 1_259
+_TYPE_OID: Final = 1_247
 _DEFAULT_OID: Final = 2_604
 NAMESPACE_OID: Final = 2_615
 CONSTRAINT_OID: Final = 2_606
@@ -185,6 +187,12 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
             tuple(position + 1 for position in _constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
             *((of.deferrable, of.deferred) if isinstance(of, ForeignKey) else (False, False)),
+            0,
+        )
+    for oid, (schema, domain, check) in domain_checks(objects).items():
+        yield (
+            *(oid, check.name, objects.schemas[schema.name], "c", True, 0, 0, *_referenced(check, objects)),
+            *(True, False, None, check.condition, False, False, domain.oid),
         )
 
 
@@ -220,6 +228,7 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
             if column.comment is not None:
                 yield relation.oid, CLASS_OID, number, column.comment
     for name, schema in objects.catalog.schemas.items():
+        yield from ((one.oid, _TYPE_OID, 0, one.comment) for one in schema.types if one.comment is not None)
         if schema.comment is not None:
             yield objects.schemas[name], NAMESPACE_OID, 0, schema.comment
     for constraint in objects.constraints.values():
@@ -246,7 +255,13 @@ def _sequence_texts(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
-    """A sequence depends on the column that owns it. A default depends on its column, and on its sequence."""
+    """A sequence depends on the column that owns it. A default depends on its column, and on its sequence.
+
+    A domain depends on its type, so that pg_dump writes that first.
+    """
+    for _, one in user_types(objects.catalog):
+        if one.is_domain:
+            yield _TYPE_OID, one.oid, _TYPE_OID, (one.base or one.type.element or one.type).oid, 0, "n"
     for oid, (of, position) in objects.defaults.items():
         yield _DEFAULT_OID, oid, CLASS_OID, objects.oid_of(of.key), position + 1, "a"
         sequence = of.columns[position].sequence
@@ -280,7 +295,7 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_constraint": Filling(
         "oid conname connamespace contype convalidated conrelid conindid confrelid confupdtype confdeltype "
-        "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred",
+        "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred contypid",
         _constraints,
     ),
     "pg_catalog.pg_sequence": Filling(

@@ -73,7 +73,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_columns
 from mynode.sql.syntax.ast.windows import FrameMode
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, UNKNOWN, Row
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
 """Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
@@ -394,7 +394,8 @@ class Builder:
     ) -> Batches:
         """An inner join with the filter and projection directly above it, which read the pairs of rows directly."""
         conditions = [part for part in (node.condition, condition) if part is not None]
-        make = Compiler(node.left.columns, node.right.columns).pairs(conjunction(tuple(conditions)), values)
+        compiler = Compiler(node.left.columns, node.right.columns)
+        make = compiler.pairs(conjunction(tuple(conditions)), values, short_keys=_has_short_keys(node))
         return inner_joined(*self._sides(node), make)
 
     def _sides(self, node: plan.Join) -> tuple[JoinSide, JoinSide]:
@@ -403,6 +404,7 @@ class Builder:
                 self.query(side),
                 len(side.columns),
                 Compiler(side.columns).join_keys([pair[place] for pair in node.keys]) if node.keys else None,
+                short_keys=_has_short_keys(node),
             )
             for place, side in enumerate((node.left, node.right))
         )
@@ -559,6 +561,10 @@ def _reads_at_once(node: plan.QueryNode) -> bool:
         case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
             return True
     return False
+
+
+def _has_short_keys(node: plan.Join) -> bool:
+    return all(key.type in SHORT_TYPES for key, _ in node.keys)
 
 
 def _stays_the_same(node: plan.Join) -> bool:

@@ -32,6 +32,7 @@ from mynode.sql.plan.expressions import (
     Expression,
     PlanColumn,
 )
+from mynode.values.compare import order_key_for
 from mynode.values.types import INTEGERS, SHORT_TYPES, WITH_NAN, Row, Value, is_comparable
 
 RowsFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Row]]
@@ -184,11 +185,19 @@ class Compiler:
             f"def f(rows, c):\n p = c.parameters\n return [{row} for r in {self._source.batch(row)}]"
         )
 
-    def pairs(self, condition: Expression | None, values: Sequence[Expression] | None) -> PairsFunction:
-        """Like `rows`, but for pairs. Without `values`, each result is the row followed by its partner."""
+    def pairs(
+        self, condition: Expression | None, values: Sequence[Expression] | None, *, short_keys: bool
+    ) -> PairsFunction:
+        """Like `rows`, but for pairs. Without `values`, each result is the row followed by its partner.
+
+        Args:
+            short_keys: whether the partners of a batch can be looked up without a pause.
+        """
         row = "r + o" if values is None else self._source.row(values)
         test = "" if condition is None else f" if {self._source.test(condition, True)}"
-        loops = f"for r, partners in with_pauses(found) if partners for o in partners{test}"
+        is_fast = short_keys and self._loop(row + test, ()) == "rows"
+        found = "found" if is_fast else "with_pauses(found)"
+        loops = f"for r, partners in {found} if partners for o in partners{test}"
         return self._source.function(f"def f(found, c):\n p = c.parameters\n return [{row} {loops}]")
 
     def is_identity(self, values: Sequence[Expression]) -> bool:
@@ -211,7 +220,7 @@ class Compiler:
         elif value.type in WITH_NAN:
             key = f"nan_last({given})"
         elif value.type.element is not None or value.type.fields:
-            key = f"order_key({given})"
+            key = f"{self._source.global_name(order_key_for(value.type))}({given})"
         else:
             key = "v" if code.nullable else code.text
         if code.nullable:

@@ -6,10 +6,9 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from decimal import Decimal
 from random import Random
 from time import perf_counter
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
 from mynode.base.errors import InvariantViolation, QueryMemoryError
 from mynode.base.limits import MAX_QUERY_BYTES, MIB, ROWS_PER_BATCH
@@ -26,14 +25,8 @@ from mynode.sql.execution.deferral import Deferral
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.plan.explain import Measure
 from mynode.sql.plan.result import Completion
-from mynode.values.documents import Json, Jsonb
-from mynode.values.records import Record
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
-
-_SAMPLED: Final = 16
-_ROW_BYTES: Final = 72
-_VALUE_BYTES: Final = 40
-_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record))
 
 
 class Memory:
@@ -83,15 +76,6 @@ class Memory:
     def release(self, size_bytes: int) -> None:
         """The memory is free again."""
         self.held_bytes -= size_bytes
-
-
-def estimated_bytes(rows: Sequence[Row]) -> int:
-    """The approximate size of the rows in memory, estimated from every sixteenth row."""
-    if not rows:
-        return 0
-    sample = rows[::_SAMPLED]
-    more = sum([value.__sizeof__() for row in sample for value in row if type(value) in _OF_ANY_SIZE])
-    return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more * min(len(rows), _SAMPLED)
 
 
 @dataclass(slots=True)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import chain, repeat
 from typing import Any
 
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidFrameOffsetError, NullValueNotAllowedError
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import ExecutionContext
@@ -117,7 +118,7 @@ def _check_offset(offset: Any, frame: FrameStep, *, is_end: bool) -> None:
     if offset is None:
         raise NullValueNotAllowedError(f"frame {which} offset must not be null")
     if frame.ordered is not None:
-        if not offset >= frame.ordered.offsets.none:  # also for NaN
+        if offset != offset or offset < frame.ordered.offsets.none:
             raise InvalidFrameOffsetError("invalid preceding or following size in window function")
     elif offset < 0:
         raise InvalidFrameOffsetError(f"frame {which} offset must not be negative")
@@ -158,6 +159,9 @@ def _by_value(
         ((value,),) = ordered.value(rows[peers[group] : peers[group] + 1], context)
         return value
 
+    def key_of(group: int) -> Any:
+        return nan_last(offsets.plus(value_of(group), offsets.none))
+
     found = int(value_of(0) is None)
     last = groups - (value_of(groups - 1) is None)
     for group in range(groups):
@@ -165,8 +169,12 @@ def _by_value(
         if value is None:
             yield group + is_end
             continue
-        limit = nan_last(shifted(value, offset))
-        while found < last and is_before(nan_last(offsets.plus(value_of(found), offsets.none)), limit):
+        moved = shifted(value, offset)
+        if moved != moved and value == value:  # Infinity less infinity: all numbers are within this end of the frame.
+            moved = type(moved)("inf" if is_end != ordered.descending else "-inf")
+        limit = nan_last(moved)
+        while found < last and is_before(key_of(found), limit):
+            pause_if_due()
             found += 1
         yield found
 

@@ -128,12 +128,12 @@ def grouped(
                 groups.new(key)
             try:
                 for batch in _larger(source(context)) if keys else source(context):
-                    known = len(by_key)
                     if not keys:
                         groups.add(_ONLY_GROUP, batch)
                     for group_key in keys:
+                        pause_if_due()
+                        known = len(by_key)
                         _add_by_key(groups, group_key, batch, context, known)
-                    if len(by_key) > known:
                         hold(list(islice(reversed(by_key), len(by_key) - known)) * (1 + len(steps)))
                 yield from _results(groups, steps)
             finally:

@@ -35,12 +35,14 @@ class JoinSide:
         width: the number of columns.
         key_of: computes the keys of rows; None if all rows have the same key. A row with the key None has no partner.
         same: whether it returns the same rows in each run of an execution. Then the hash table is built only once.
+        short_keys: whether a batch of keys can be hashed without a pause.
     """
 
     rows: Batches
     width: int
     key_of: KeysFunction | None
     same: bool = False
+    short_keys: bool = False
 
     def keys(self, batch: list[Row], context: ExecutionContext) -> list[Any]:
         """The key of each row."""
@@ -48,7 +50,8 @@ class JoinSide:
 
     def keyed(self, batch: list[Row], context: ExecutionContext) -> Iterator[tuple[Any, Row]]:
         """Pairs of a key and its row."""
-        return with_pauses(zip(self.keys(batch, context), batch, strict=True))
+        pairs = zip(self.keys(batch, context), batch, strict=True)
+        return pairs if self.short_keys else with_pauses(pairs)
 
 
 class _Table:
@@ -75,12 +78,11 @@ class _Table:
         by_key = self.by_key
         for batch in side.rows(context):
             self.held_bytes += context.memory.keep(batch)
-            keys = side.keys(batch, context)
             rows = batch
             if kind is JoinKind.FULL:
                 rows = [(*row, number) for number, row in enumerate(batch, len(self.rows))]
             self.rows += rows
-            for key, row in with_pauses(zip(keys, rows, strict=True)):
+            for key, row in side.keyed(rows, context):
                 if key in by_key:
                     by_key[key].append(row)
                 elif key is not None:
@@ -117,6 +119,7 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match) -> Ba
             if kind is JoinKind.INNER and not table.by_key:
                 return
             for batch in left.rows(context):
+                pause_if_due()
                 yield from match(batch, table, context)
             if kind is JoinKind.FULL:
                 yield from _unmatched(table, left.width)

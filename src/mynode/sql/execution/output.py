@@ -10,12 +10,17 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, RowsOf, in_batches
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Completion
-from mynode.values.types import BYTEA, NUMERIC, TEXTS, Row
+from mynode.values.sizes import value_bytes
+from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType
 
 
 def long_places(columns: Sequence[PlanColumn]) -> list[int]:
     """The positions of the columns whose values can be long."""
-    return [place for place, column in with_pauses(enumerate(columns)) if column.type in (*TEXTS, BYTEA, NUMERIC)]
+    return [place for place, column in with_pauses(enumerate(columns)) if _can_be_long(column.type)]
+
+
+def _can_be_long(type_: SqlType) -> bool:
+    return type_ in (*TEXTS, BYTEA, NUMERIC, JSON, JSONB) or type_.element is not None or bool(type_.fields)
 
 
 def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
@@ -89,7 +94,7 @@ class Returning:
 
 def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
     """The rows in batches within the limit of rows and, approximately, that of bytes."""
-    size = _size(rows, long)
+    size = sum([rows[0][place].__sizeof__() for place in long]) if len(rows) == 1 else _size(rows, long)
     if len(rows) == 1 and size > MAX_RESULT_ROW_BYTES:
         raise ProgramLimitExceededError(
             f"a row of the result has some {size:,} bytes, more than {MAX_RESULT_ROW_BYTES:,}",
@@ -102,4 +107,5 @@ def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
 
 
 def _size(rows: list[Row], long: list[int]) -> int:
-    return sum([row[place].__sizeof__() for place in long for row in rows])
+    values = [row[place] for place in long for row in rows]
+    return sum([value_bytes(value) if type(value) is tuple else value.__sizeof__() for value in values])

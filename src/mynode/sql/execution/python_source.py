@@ -66,7 +66,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_steady,
 )
-from mynode.values.compare import LongKey, order_key
+from mynode.values.compare import LongKey
 from mynode.values.types import BYTEA, TEXTS, WITH_NAN, Value
 
 _LONGEST_LITERAL: Final = 100
@@ -131,7 +131,6 @@ class PythonSource:
         self._globals: dict[str, Any] = {
             "out_of_range": out_of_range,
             "LongKey": LongKey,
-            "order_key": order_key,
             "defaultdict": defaultdict,
             "pause_if_due": pause_if_due,
             "with_pauses": with_pauses,
@@ -207,7 +206,7 @@ class PythonSource:
                 return _Code(self.test(expression, True), nullable=False)
             case IsDistinct():
                 left, right = self.value(expression.left), self.value(expression.right)
-                equal = self._global(expression.equal.implementation)
+                equal = self.global_name(expression.equal.implementation)
                 return _Code(f"is_distinct({equal}, {left.text}, {right.text})", nullable=False)
             case InList():
                 return self._in_list(expression)
@@ -225,10 +224,10 @@ class PythonSource:
     def _constant(self, value: Value) -> _Code:
         is_long = isinstance(value, str | bytes) and len(value) > _LONGEST_LITERAL
         if is_long or type(value) not in _WITH_LITERALS or (isinstance(value, float) and not math.isfinite(value)):
-            return _Code(self._global(value), nullable=False, simple=True)
+            return _Code(self.global_name(value), nullable=False, simple=True)
         text = repr(value)
         if len(text) > _LONGEST_LITERAL:
-            return _Code(self._global(value), nullable=False, simple=True)
+            return _Code(self.global_name(value), nullable=False, simple=True)
         return _Code(f"({text})" if text.startswith("-") else text, nullable=value is None, simple=True)
 
     def _strict(self, arguments: Sequence[Expression], write: Callable[[list[str]], str]) -> _Code:
@@ -262,11 +261,11 @@ class PythonSource:
         if function.inline is not None:
             names = {name: self.temporary() for name in ("t", "u") if f"{{{name}}}" in function.inline}
             if "{f}" in function.inline:
-                names["f"] = self._global(function.implementation)
+                names["f"] = self.global_name(function.implementation)
             return self._paused(call, function.inline.format(*arguments, **names))
         self._takes_long = True
         context = ["c"] if function.takes_context else []
-        text = f"{self._global(function.implementation)}({', '.join([*context, *arguments])})"
+        text = f"{self.global_name(function.implementation)}({', '.join([*context, *arguments])})"
         if function.result not in OF_ANY_LENGTH:
             return text
         if not function.strict or function.nullable:
@@ -308,7 +307,7 @@ class PythonSource:
         if len(steady) < len(expression.items):
             rest = tuple(item for item in expression.items if not is_steady(item))
             return self._logical(Or((replace(expression, items=tuple(steady)), replace(expression, items=rest))))
-        members = self._global(Members(picked(steady) or _computed(steady), with_nan=with_nan))
+        members = self.global_name(Members(picked(steady) or _computed(steady), with_nan=with_nan))
         return _Code(f"{members}(c, {operand.text})", is_nullable(expression))
 
     def _codes(self, expression: And | Or | Coalesce) -> list[_Code]:
@@ -350,7 +349,7 @@ class PythonSource:
             return self._nested(branches, otherwise)
         starts = range(0, len(branches), _LONGEST_CASE)
         calls = [self._outline(self._nested(branches[one : one + _LONGEST_CASE], "no_branch")) for one in starts]
-        functions = self._global([self._globals[call.partition("(")[0]] for call in calls])
+        functions = self.global_name([self._globals[call.partition("(")[0]] for call in calls])
         name = self.temporary()
         found = f"first_branch({functions}, {calls[0].partition('(')[2]}"
         return f"({name} if ({name} := {found}) is not no_branch else {otherwise})"
@@ -412,7 +411,7 @@ class PythonSource:
 
     def _test_in_constants(self, expression: InList, wanted: bool) -> str:
         values = {item.value for item in expression.items if isinstance(item, Constant)}
-        known = self._global(frozenset(values - {None}))
+        known = self.global_name(frozenset(values - {None}))
         (operand,) = self._operands((expression.operand,))
         if wanted:
             return f"({operand.tested} in {known})"
@@ -427,7 +426,8 @@ class PythonSource:
         """An unused local name."""
         return f"t{next(self._numbers)}"
 
-    def _global(self, value: object) -> str:
+    def global_name(self, value: object) -> str:
+        """A name by which the source can use a value."""
         name = f"g{next(self._numbers)}"
         self._globals[name] = value
         return name

@@ -11,6 +11,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.mvcc.transaction import Transaction, runs_of
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import AccessPath, Bound, KeyLimits
+from mynode.relation.records import ROW_DECODER, decode_records
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.values.types import Row
@@ -52,13 +53,23 @@ def _between(
     rows: TableRows, path: AccessPath | None, low: bytes, high: bytes, give: Given, transaction: Transaction
 ) -> Iterator[list[Row]]:
     if path is None or path.is_primary or give.bare:
-        runs = transaction.scan_runs(low, high, reverse=give.reverse, first=_FIRST_STEP, longest=ROWS_PER_BATCH)
+        decoder = None if give.bare else ROW_DECODER
+        runs = transaction.scan_runs(
+            low,
+            high,
+            reverse=give.reverse,
+            first=_FIRST_STEP,
+            longest=ROWS_PER_BATCH,
+            decoder=decoder,
+            all_keys=give.with_key,
+        )
     else:
-        runs = runs_of(path.rows(transaction, low, high, reverse=give.reverse), _FIRST_STEP, ROWS_PER_BATCH)
-    decode_all = rows.decode_all
-    for keys, records in runs:
+        found = runs_of(path.rows(transaction, low, high, reverse=give.reverse), _FIRST_STEP, ROWS_PER_BATCH)
+        runs = ((keys, decode_records(records)) for keys, records in found)
+    arrange = rows.arrange
+    for keys, values in runs:
         pause_if_due()
-        batch = decode_all(records)
+        batch: list[Row] = [()] * len(keys) if give.bare else values if arrange is None else list(map(arrange, values))
         yield [(*row, key) for row, key in zip(batch, keys, strict=True)] if give.with_key else batch
 
 

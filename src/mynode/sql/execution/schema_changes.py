@@ -9,6 +9,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DuplicateTableError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
+    FIRST_OID,
     change_sequence,
     change_view,
     current_table,
@@ -17,6 +18,7 @@ from mynode.relation.catalog import (
     drop_sequence,
     last_number,
     link,
+    new_id,
     put_object,
     put_schema,
     put_sequence,
@@ -25,7 +27,6 @@ from mynode.relation.catalog import (
     read_catalog,
     restarted,
     table_exists,
-    with_oids,
     with_owner,
 )
 from mynode.relation.catalog import create_sequence as create_sequence_in_catalog
@@ -34,12 +35,14 @@ from mynode.relation.catalog import drop_table as drop_from_catalog
 from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Sequence, View
+from mynode.relation.schema import Sequence, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role
+from mynode.sql.execution.alter_table import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.plan.result import Completion
+from mynode.values.types import enum_type
 
 
 def when_settled(execute: Execute) -> Execute:
@@ -174,21 +177,32 @@ def _move(transaction: Transaction, node: plan.Move) -> None:
             put_table(transaction, relation)
 
 
+def _with_oids(transaction: Transaction, new: UserType) -> UserType:
+    """A new type with its oid. An enumerated type gets another one for its arrays."""
+    if new.is_domain:
+        return replace(new, id=FIRST_OID + new_id(transaction))
+    oid, array_oid = (FIRST_OID + new_id(transaction) for _ in range(2))
+    return replace(new, type=enum_type(new.name, oid, array_oid, new.type.labels))
+
+
 def change_types(node: plan.ChangeTypes) -> Execute:
-    """CREATE, ALTER and DROP of types. New enumerated types get their oids."""
+    """CREATE, ALTER and DROP of types. New types get their oids."""
+    alterations = list(map(alter_table, node.tables))
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
         read_catalog(transaction)
         for schema in node.schemas:
-            types = tuple(
-                replace(one, type=with_oids(transaction, one.type)) if not one.type.oid else one for one in schema.types
-            )
+            types = tuple(one if one.oid else _with_oids(transaction, one) for one in schema.types)
             if node.tag.startswith("CREATE"):
                 types = (*types[:-1], replace(types[-1], owner=current_role(context.catalog()).id))
             put_schema(transaction, replace(schema, types=types))
-        for relation in node.relations:
-            put_object(transaction, relation)
+        for view in node.views:
+            put_object(transaction, view)
+        for view in node.dropped_views:
+            drop_relation(transaction, view.key)
+        for alter in alterations:
+            next(alter(context), None)  # It returns no rows, so this runs it to its end.
         return Completion(node.tag, -1)
 
     return without_rows(run)

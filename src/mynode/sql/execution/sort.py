@@ -1,39 +1,38 @@
-"""Sorting, with pauses: short runs are sorted first, each in a few milliseconds, and then merged in pieces.
+"""Sorting, with pauses: rows are distributed to pieces, and each piece is sorted in a few milliseconds.
 
-A piece has the rows between two limits, from all runs. For example, with the limits 4 and 7:
+The limits between the pieces come from a sample of the first key ("Samplesort", Frazer and McKellar, 1970). For
+example, with the limits 4 and 7:
 
-    runs       1 3 5 8 | 2 4 4 9 | 0 6 7 7
-    pieces     1 3 2 0 | 4 4 | 5 6 | 7 7 | 8 9      all but the rows that are equal to a limit are sorted once more
+    rows       5 1 8 3 4 9 2 4 7 0 6 7
+    pieces     1 3 2 0 | 4 4 | 5 6 | 7 7 | 8 9
 
-The limits are taken from a sample of the rows, so that pieces are as short as runs ("Parallel Sorting by Regular
-Sampling", Shi and Schaeffer, 1992). Python's sort detects the sorted parts of a piece and merges them.
+Rows that are equal to a limit only need to be sorted by the other keys. A piece that is too long is distributed again.
+A piece fits into the processor's cache, and the next operator gets its rows while they are still there.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import groupby
+from itertools import chain, islice
 from math import inf
-from operator import itemgetter
-from typing import Any, Final, TypeAlias
+from typing import Final
 
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.compiler import KeysFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
+from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.values.types import Row
 
 _FEW_ROWS: Final = 256
 _RUN_ROWS: Final = 4_096
 """The number of rows that are sorted without a pause."""
-_SAMPLED: Final = 64
-"""One row of so many is in the sample, and one of so many sampled keys is a limit."""
-
-_Pair: TypeAlias = tuple[Any, Row]
-"""A key and its row."""
-
-_key_of: Final = itemgetter(0)
+_PIECE_ROWS: Final = 1_024
+"""The intended length of a piece."""
+_MOST_LIMITS: Final = 1_024
+_SAMPLED: Final = 4
+"""The sample has so many keys for each limit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +63,8 @@ def sorted_rows(
         try:
             for source_batch in source(context):
                 batch = _not_after(last_wanted, source_batch, passes[-1], context) if last_wanted else source_batch
+                if not batch:
+                    continue
                 held_bytes += memory.keep(batch)
                 rows += batch
                 if len(rows) > room or held_bytes > room_bytes:
@@ -72,8 +73,11 @@ def sorted_rows(
                     memory.release(held_bytes)
                     held_bytes = memory.keep(rows)
                     room_bytes = max(2 * held_bytes, memory.little_bytes)
-            rows = in_order(rows, passes, context)[:wanted]
-            yield from in_batches(rows)
+            count = len(rows) if wanted is None else min(wanted, len(rows))
+            ordered = islice(chain.from_iterable(_pieces(rows, passes, context)), count)
+            while batch := list(islice(ordered, ROWS_PER_BATCH)):
+                pause_if_due()
+                yield batch
         finally:
             memory.release(held_bytes)
             empty(rows)
@@ -98,50 +102,42 @@ def _not_after(last: list[Row], rows: list[Row], one: SortPass, context: Executi
 
 def in_order(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> list[Row]:
     """The sorted rows. The passes are applied one after another."""
-    for one in passes:
-        if one.descending:  # backwards, a stable sort keeps equal rows in their order
-            rows = _sorted(rows[::-1], one.keys_of, context)[::-1]
+    return list(chain.from_iterable(_pieces(rows, passes, context)))
+
+
+def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> Iterator[list[Row]]:
+    """The sorted rows, a piece at a time."""
+    waiting = [(rows, passes)]
+    while waiting:
+        pause_if_due()
+        piece, needed = waiting.pop()
+        if not needed or len(piece) <= 1:
+            yield piece
+        elif len(piece) <= _RUN_ROWS:
+            order = list(range(len(piece)))
+            for one in needed:
+                pause_if_due()
+                order.sort(key=one.keys_of(piece, context).__getitem__, reverse=one.descending)
+            yield [piece[place] for place in order]
         else:
-            rows = _sorted(rows, one.keys_of, context)
-    return rows
+            parts = _distributed(piece, needed[-1].keys_of, context)
+            found = [(part, needed[:-1] if number % 2 else needed) for number, part in enumerate(parts) if part]
+            waiting += found if needed[-1].descending else reversed(found)
 
 
-def _sorted(rows: list[Row], keys_of: KeysFunction, context: ExecutionContext) -> list[Row]:
-    """The rows in ascending order of their keys."""
-    pairs: list[_Pair] = []
-    try:
-        for start in range(0, len(rows), _RUN_ROWS):
-            pause_if_due()
-            run = rows[start : start + _RUN_ROWS]
-            pairs += sorted(zip(keys_of(run, context), run, strict=True), key=_key_of)
-        return [row for piece in _merged(pairs) for _, row in piece]  # `_merged` pauses
-    finally:
-        empty(pairs)
-
-
-def _merged(pairs: list[_Pair]) -> Iterator[list[_Pair]]:
-    """All pairs in order, a piece at a time, if each run of `_RUN_ROWS` is sorted."""
-    if len(pairs) <= _RUN_ROWS:
-        yield pairs
-        return
-    starts = range(0, len(pairs), _RUN_ROWS)
-    ends = [min(start + _RUN_ROWS, len(pairs)) for start in starts]
-    done: Sequence[int] = starts
-    sample = sorted([key for key, _ in pairs[::_SAMPLED]])
-    for limit, _ in groupby(sample[_SAMPLED::_SAMPLED]):
-        below = [bisect_left(pairs, limit, start, end, key=_key_of) for start, end in zip(done, ends, strict=True)]
-        yield _piece(pairs, done, below)
-        done = [bisect_right(pairs, limit, start, end, key=_key_of) for start, end in zip(below, ends, strict=True)]
-        for start, end in zip(below, done, strict=True):
-            pause_if_due()
-            if start < end:
-                yield pairs[start:end]
-    yield _piece(pairs, done, ends)
-
-
-def _piece(pairs: list[_Pair], starts: Sequence[int], ends: Sequence[int]) -> list[_Pair]:
-    """The pairs between these places of each run, in order."""
-    pause_if_due()
-    piece = [pair for start, end in zip(starts, ends, strict=True) if start < end for pair in pairs[start:end]]
-    piece.sort(key=_key_of)
-    return piece
+def _distributed(rows: list[Row], keys_of: KeysFunction, context: ExecutionContext) -> list[list[Row]]:
+    """The rows below the first limit, those equal to it, those between it and the second limit, and so on."""
+    step = max(_PIECE_ROWS, len(rows) // _MOST_LIMITS) // _SAMPLED | 1
+    limits = sorted(keys_of(rows[::step], context))[_SAMPLED // 2 :: _SAMPLED]
+    parts: list[list[Row]] = [[] for _ in range(2 * len(limits) + 1)]
+    above, equal = parts[::2], parts[1::2]
+    for start in range(0, len(rows), _RUN_ROWS):
+        pause_if_due()
+        run = rows[start : start + _RUN_ROWS]
+        for key, row in zip(keys_of(run, context), run, strict=True):
+            place = bisect_right(limits, key)
+            if place == 0 or limits[place - 1] < key:
+                above[place].append(row)
+            else:
+                equal[place - 1].append(row)
+    return parts

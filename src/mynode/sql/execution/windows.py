@@ -19,7 +19,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain, islice, pairwise
+from itertools import chain, compress, count, islice, pairwise
 from typing import Any, Final
 
 from mynode.base.limits import ROWS_PER_BATCH
@@ -103,34 +103,37 @@ def _partitions(
     """The rows of each partition, and where its groups of peers begin. Only one partition is held at a time."""
     rows: list[Row] = []
     peers: list[int] = []
-    last: tuple[Row | None, Row | None] = (None, None)
+    last_partition: Row | None = None
+    last_peer: Row | None = None
     memory, held_bytes = context.memory, 0
     try:
-        for batch in source(context):
-            held_bytes += memory.keep(batch)
-            keys = list(zip(partition_of(batch, context), peers_of(batch, context), strict=True))
-            start = 0
-            for place, (before, key) in enumerate(pairwise([last, *keys])):
-                if key == before:
-                    continue
-                if key[0] != before[0]:
-                    rows += batch[start:place]
-                    start = place
-                    if rows:
-                        pause_if_due()
-                        yield rows, [*peers, len(rows)]
-                        empty(rows)
-                        empty(peers)
-                        memory.release(held_bytes)
-                        held_bytes = memory.keep(batch)
-                peers.append(len(rows) + place - start)
-            rows += batch[start:]
-            last = keys[-1] if keys else last
+        for batch in filter(None, source(context)):
+            batch_bytes = memory.keep(batch)
+            held_bytes += batch_bytes
+            partitions, keys = partition_of(batch, context), peers_of(batch, context)
+            begins_partition, begins_peers = _changes(last_partition, partitions), _changes(last_peer, keys)
+            last_partition, last_peer = partitions[-1], keys[-1]
+            for start, end in pairwise([0, *compress(count(1), begins_partition[1:]), len(batch)]):
+                if begins_partition[start] and rows:
+                    pause_if_due()
+                    yield rows, [*peers, len(rows)]
+                    empty(rows)
+                    empty(peers)
+                    memory.release(held_bytes - batch_bytes)
+                    held_bytes = batch_bytes
+                begins_peers[start] |= begins_partition[start]
+                peers += compress(count(len(rows)), begins_peers[start:end])
+                rows += batch[start:end]
         if rows:
             yield rows, [*peers, len(rows)]
     finally:
         memory.release(held_bytes)
         empty(rows)
+
+
+def _changes(before: Row | None, keys: list[Row]) -> list[bool]:
+    """For each key, whether it differs from the one before it."""
+    return list(map(operator.ne, [before, *keys], keys))
 
 
 # --- aggregates -----------------------------------------------------------------------------------------------------
@@ -174,7 +177,10 @@ def _running(aggregate: Aggregate, cells: Sequence[Any], ends: Iterator[int]) ->
     result, done = aggregate.finish(state), 0
     for end in ends:
         if end > done:
-            state = _added(aggregate, state, cells, done, end)
+            if end > done + 1:
+                state = _added(aggregate, state, cells, done, end)
+            elif cells[done] is not None:
+                state = aggregate.step(state, cells[done:end])
             result, done = aggregate.finish(state), end
         yield result
 
@@ -208,7 +214,8 @@ class _Queue:
     def moved_to(self, frame: range) -> Any:
         """The state over the frame."""
         start, merge = frame.start, self._aggregate.merge
-        if start >= self._stop or start < self._start or (merge is None and start > self._start):
+        moves_back = start < self._start or frame.stop < self._stop  # only with EXCLUDE
+        if start >= self._stop or moves_back or (merge is None and start > self._start):
             self._older, self._newer = [], self._aggregate.initial
             self._middle = self._stop = start
         self._newer = _added(self._aggregate, self._newer, self._cells, self._stop, frame.stop)

@@ -8,13 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, lru_cache, partial
 from math import prod
-from typing import Final
+from operator import eq, ge, gt, le, lt, ne
+from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
     FeatureNotSupportedError,
     InvalidParameterValueError,
+    NullValueNotAllowedError,
     ProgramLimitExceededError,
 )
 from mynode.sql.functions.function import Aggregate, Function, Implementation
@@ -29,7 +31,7 @@ from mynode.values.arrays import (
     nested,
     within_limits,
 )
-from mynode.values.compare import order_key
+from mynode.values.compare import has_labels, order_key, order_key_for
 from mynode.values.portions import joined, split
 from mynode.values.text import format_text
 from mynode.values.types import (
@@ -122,6 +124,19 @@ def element_at(array: Array, *subscripts: int) -> Value:
             return None
         part = part[place]
     return None if isinstance(part, tuple) else part
+
+
+def with_element(array: Array | None, value: Value, subscript: int | None) -> Array:
+    """The array after `array[subscript] = value`. It grows if necessary, with NULLs in the gap."""
+    _check_one_dimension(array)
+    if subscript is None:
+        raise NullValueNotAllowedError("array subscript in assignment must not be null")
+    if subscript < 1 or (subscript > 1 and not array):
+        raise FeatureNotSupportedError("arrays begin with the element 1")
+    if subscript > MAX_ELEMENTS:
+        raise ProgramLimitExceededError("array size exceeds the maximum allowed")
+    old = array or ()
+    return within_limits((*old[: subscript - 1], *(None,) * (subscript - 1 - len(old)), value, *old[subscript:]))
 
 
 def slice_of(array: Array, *bounds: int) -> Array:
@@ -225,9 +240,10 @@ def from_text(text: str | None, separator: str | None, null: str | None = None) 
     return tuple([None if part == null else part for part in parts] if null is not None else parts)
 
 
-def filled(value: Value, sizes: Array) -> Array:
+def filled(value: Value, sizes: Array | None) -> Array:
     """An array with these dimensions whose elements all have this value."""
-    if None in sizes:
+    _check_one_dimension(sizes)
+    if sizes is None or None in sizes:
         raise InvalidParameterValueError("dimension values cannot be null")
     if len(sizes) > MAX_DIMENSIONS or prod(max(size, 1) for size in sizes) > MAX_ELEMENTS:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
@@ -254,18 +270,16 @@ def numbered(array: Array) -> Iterator[tuple[Value, int]]:
 # --- all of them -----------------------------------------------------------------------------------------------------
 
 
-def _compared(test: Callable[[object, object], bool]) -> Implementation:
-    return lambda left, right: test(order_key(left), order_key(right))
+def _comparisons(type_: SqlType) -> Iterator[Function]:
+    """The comparisons of arrays or row values. NULLs on both sides are equal here."""
+    key = order_key_for(type_)
 
+    def compared(test: Callable[[Any, Any], bool]) -> Implementation:
+        return lambda left, right: test(key(left), key(right))
 
-_COMPARISONS: Final[dict[str, Implementation]] = {
-    "=": _compared(lambda left, right: left == right),
-    "<>": _compared(lambda left, right: left != right),
-    "<": lambda left, right: order_key(left) < order_key(right),
-    "<=": lambda left, right: order_key(left) <= order_key(right),
-    ">": lambda left, right: order_key(left) > order_key(right),
-    ">=": lambda left, right: order_key(left) >= order_key(right),
-}
+    for symbol, test in (("=", eq), ("<>", ne), ("<", lt), ("<=", le), (">", gt), (">=", ge)):
+        fits_indexes = test in (eq, ne) or not has_labels(type_)  # The optimizer uses indexes only for operators.
+        yield Function(symbol, (type_, type_), BOOLEAN, compared(test), is_operator=fits_indexes)
 
 
 def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
@@ -273,8 +287,7 @@ def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
     operator = partial(Function, is_operator=True)
     open_function = partial(Function, strict=False, nullable=True)
     if element not in REGISTERED and is_comparable(element):
-        for symbol, compare in _COMPARISONS.items():
-            yield operator(symbol, pair, BOOLEAN, compare)
+        yield from _comparisons(array)
         yield operator("@>", pair, BOOLEAN, contains)
         yield operator("<@", pair, BOOLEAN, lambda left, right: contains(right, left))
         yield operator("&&", pair, BOOLEAN, overlaps)
@@ -304,14 +317,23 @@ _KEPT: Final = 1_024
 
 
 @lru_cache(_KEPT)
-def row_functions(row: SqlType) -> Sequence[Function]:
-    """The comparisons of row values of this type, and the operators and functions for arrays of them.
+def functions_for(single: SqlType) -> Sequence[Function]:
+    """The operators and functions for a type of row values or an enumerated type, and for arrays of it."""
+    array = array_of(single) or single
+    own = _of_enum(single, array) if single.labels else _comparisons(single) if is_comparable(single) else ()
+    return (*own, *_of(array, single))
 
-    NULLs in both rows are equal here.
-    """
-    operators = _COMPARISONS.items() if is_comparable(row) else ()
-    compared = (Function(symbol, (row, row), BOOLEAN, run, is_operator=True) for symbol, run in operators)
-    return (*compared, *_of(array_of(row) or row, row))
+
+def _of_enum(enum: SqlType, array: SqlType) -> Iterator[Function]:
+    labels = enum.labels
+
+    def between(first: str | None, last: str | None) -> Array:
+        return labels[0 if first is None else labels.index(first) : None if last is None else labels.index(last) + 1]
+
+    yield Function("enum_first", (enum,), enum, lambda _: labels[0], strict=False)
+    yield Function("enum_last", (enum,), enum, lambda _: labels[-1], strict=False)
+    yield Function("enum_range", (enum,), array, lambda _: labels, strict=False)
+    yield Function("enum_range", (enum, enum), array, between, strict=False)
 
 
 ARRAY_FUNCTIONS: Final = (
@@ -329,7 +351,7 @@ ARRAY_FUNCTIONS: Final = (
         returning("generate_subscripts", (ANY_ARRAY, INTEGER, *more), (("generate_subscripts", INTEGER),), subscripts)
         for more in ((), (BOOLEAN,))
     ),
-    Function("cardinality", (ANY_ARRAY,), INTEGER, lambda array: sum(1 for _ in elements(array))),
+    Function("cardinality", (ANY_ARRAY,), INTEGER, lambda array: prod(dimensions(array)) if array else 0),
     Function("array_ndims", (ANY_ARRAY,), INTEGER, lambda array: len(dimensions(array)) or None, nullable=True),
     Function(
         "array_dims",
@@ -376,7 +398,9 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     """
     test, decisive = compare.implementation, not with_all
 
-    def run(left: Value, right: Array) -> bool | None:
+    def run(left: Value, right: Array | None) -> bool | None:
+        if right is None or (left is None and right):
+            return None
         has_null = False
         for element in elements(right):
             if element is None:
@@ -388,7 +412,7 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     word = "ALL" if with_all else "ANY"
     if compare.takes_context:
         raise FeatureNotSupportedError(f"{compare.name} {word} (array) is not supported")
-    return Function(f"{compare.name} {word}", (compare.parameters[0], array), BOOLEAN, run, nullable=True)
+    return Function(f"{compare.name} {word}", (compare.parameters[0], array), BOOLEAN, run, strict=False, nullable=True)
 
 
 @cache

@@ -10,6 +10,7 @@ from decimal import Decimal
 from itertools import product
 from typing import Final, Protocol
 
+from mynode.base.limits import PORTION
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import PUBLIC, SearchPath, is_temporary, search_path
 from mynode.relation.schema import Sequence, Table
@@ -126,11 +127,21 @@ def _format_type(context: CatalogContext, oid: int | None, modifier: int | None)
     return None if oid is None else context.facts().format_type(oid, modifier)
 
 
+_CAST: Final = re.compile(r"'[^']*'|::(\w+)\.")
 _SEQUENCE: Final = re.compile(r"^nextval\('([^'.]+)'::regclass\)$")
+
+
+def for_showing(text: str, path: SearchPath | None = None) -> str:
+    """Stored text without the schemas on the search path in casts: `'ok'::public.mood` becomes `'ok'::mood`."""
+    visible = search_path() if path is None else path
+    if len(text) > PORTION:
+        return text
+    return _CAST.sub(lambda found: "::" if found[1] in visible else found[0], text)
 
 
 def _expression(text: str, *_: int) -> str:
     """The catalog has the text for a search path with `public`. Without it, as in pg_dump, names need their schema."""
+    text = for_showing(text)
     return text if PUBLIC in search_path() else _SEQUENCE.sub(rf"nextval('{PUBLIC}.\1'::regclass)", text)
 
 

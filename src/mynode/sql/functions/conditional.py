@@ -8,19 +8,9 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import UndefinedFunctionError
-from mynode.sql.functions.function import Function, Implementation
-from mynode.values.compare import compare, order_key
+from mynode.sql.functions.function import Function
+from mynode.values.compare import compare, order_key_for
 from mynode.values.types import ANY, INTEGER, SqlType, Value, is_comparable
-
-
-def greatest(*values: Value) -> Value:
-    """The greatest value that is not NULL; NULL if all are NULL."""
-    return max(_known(values), key=order_key, default=None)
-
-
-def least(*values: Value) -> Value:
-    """The least value that is not NULL; NULL if all are NULL."""
-    return min(_known(values), key=order_key, default=None)
 
 
 def _known(values: Iterable[Value]) -> Iterator[Value]:
@@ -35,7 +25,6 @@ def nullif(left: Value, right: Value) -> Value:
     return None if compare(left, right) == 0 else left
 
 
-_CHOICES: Final[dict[str, Implementation]] = {"greatest": greatest, "least": least, "nullif": nullif}
 _KEPT: Final = 1_024
 
 
@@ -44,9 +33,14 @@ def choice(name: str, type_: SqlType) -> Function:
     """`greatest`, `least` or `nullif` for this type. Raises `UndefinedFunctionError` if its values have no order."""
     if not is_comparable(type_):
         raise UndefinedFunctionError(f"could not identify a comparison function for type {type_}")
-    parameters = (type_, type_) if name == "nullif" else (type_,)
-    is_list = name != "nullif"
-    return Function(name, parameters, type_, _CHOICES[name], strict=False, nullable=True, variadic=is_list)
+    if name == "nullif":
+        return Function(name, (type_, type_), type_, nullif, strict=False, nullable=True)
+    choose, key = max if name == "greatest" else min, order_key_for(type_)
+
+    def chosen(*values: Value) -> Value:
+        return choose(_known(values), key=key, default=None)
+
+    return Function(name, (type_,), type_, chosen, strict=False, nullable=True, variadic=True)
 
 
 CONDITIONAL: Final = (

@@ -192,12 +192,20 @@ def truncate_interval(field: str, value: Interval) -> Interval:
 
 
 def _sum(total: Interval | None, values: Sequence[Interval]) -> Interval | None:
-    return reduce(add, values, total or Interval()) if values else total
+    return reduce(add, values, Interval() if total is None else total) if values else total
 
 
 def _add_to_mean(mean: tuple[Interval, int], values: Sequence[Interval]) -> tuple[Interval, int]:
     total, count = mean
     return reduce(add, values, total), count + len(values)
+
+
+def _merge_sums(left: Interval | None, right: Interval | None) -> Interval | None:
+    return left if right is None else _sum(left, (right,))
+
+
+def _merge_means(left: tuple[Interval, int], right: tuple[Interval, int]) -> tuple[Interval, int]:
+    return add(left[0], right[0]), left[1] + right[1]
 
 
 def _finish_mean(mean: tuple[Interval, int]) -> Interval | None:
@@ -206,8 +214,10 @@ def _finish_mean(mean: tuple[Interval, int]) -> Interval | None:
 
 
 INTERVAL_AGGREGATES: Final = (
-    Aggregate("sum", INTERVAL, INTERVAL, None, _sum, lambda total: total, nullable=True),
-    Aggregate("avg", INTERVAL, INTERVAL, (Interval(), 0), _add_to_mean, _finish_mean, nullable=True),
+    Aggregate("sum", INTERVAL, INTERVAL, None, _sum, lambda total: total, nullable=True, merge=_merge_sums),
+    Aggregate(
+        "avg", INTERVAL, INTERVAL, (Interval(), 0), _add_to_mean, _finish_mean, nullable=True, merge=_merge_means
+    ),
 )
 
 _operator = partial(Function, is_operator=True)

@@ -23,7 +23,7 @@ from mynode.base.sql_errors import (
     StatementTooComplexError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_reading import INDEX, SCALARS
+from mynode.sql.functions.json_reading import INDEX, SCALARS, member
 from mynode.values.arrays import Array, dimensions
 from mynode.values.documents import Json, Jsonb
 from mynode.values.json_texts import (
@@ -85,7 +85,7 @@ def _keys(document: Jsonb) -> set[str]:
 
 
 def _has_key(document: Jsonb, key: str) -> bool:
-    return quoted(key) in _keys(document)
+    return member(document.text, key) is not None if document.text[0] == "{" else quoted(key) in _keys(document)
 
 
 def _has_keys(document: Jsonb, keys: Array, decide: Callable[[Iterator[bool]], bool]) -> bool:

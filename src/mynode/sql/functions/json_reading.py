@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from itertools import islice
 from typing import Any, Final
 
+from mynode.base.limits import MIB
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
@@ -23,6 +24,9 @@ from mynode.values.types import INTEGER, JSON, JSONB, TEXT, TEXT_ARRAY, SqlType,
 SCALARS: Final = frozenset(("string", "number", "boolean", "null"))
 INDEX: Final = re.compile(r"\s*[+-]?[0-9]{1,10}")
 """An index in a path."""
+_INDEXED_CHARS: Final = range(256, MIB)
+"""The parts of the last documents of this length are kept, because a query may ask one document for many of them."""
+_NEAR_START: Final = 8
 
 
 def as_text(part: str | None) -> str | None:
@@ -32,8 +36,20 @@ def as_text(part: str | None) -> str | None:
     return unquoted(part) if part[0] == '"' else part
 
 
+@lru_cache(2)
+def _all_members(text: str) -> dict[str, str]:
+    return dict(members(text))
+
+
+@lru_cache(2)
+def _all_elements(text: str) -> list[str]:
+    return list(elements(text))
+
+
 def member(text: str, key: str) -> str | None:
     """The value of a key in an object. If the key occurs several times, the last one counts."""
+    if len(text) in _INDEXED_CHARS:
+        return _all_members(text).get(key)
     found = None
     for name, value in members(text):
         if name == key:
@@ -43,6 +59,9 @@ def member(text: str, key: str) -> str | None:
 
 def element(text: str, index: int) -> str | None:
     """The element with this index, from 0; negative ones count from the end."""
+    if len(text) in _INDEXED_CHARS and not 0 <= index < _NEAR_START:
+        found = _all_elements(text)
+        return found[index] if -len(found) <= index < len(found) else None
     if index < 0:
         index += sum(1 for _ in elements(text))
     return next(islice(elements(text), index, None), None) if index >= 0 else None

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import cache, partial
-from typing import Final
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import lru_cache, partial
+from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, InvalidTextRepresentationError
 from mynode.sql.functions.function import Function
@@ -12,9 +13,12 @@ from mynode.sql.functions.json_reading import as_text
 from mynode.sql.functions.series import returning
 from mynode.values.documents import Json, Jsonb
 from mynode.values.json_texts import elements, kind_of, members
+from mynode.values.records import Record
 from mynode.values.restrictions import restriction
 from mynode.values.text import parse_text
 from mynode.values.types import JSON, JSONB, RECORD, TEXTS, SqlType, Value
+
+_Columns: TypeAlias = tuple[tuple[str, SqlType], ...]
 
 
 def _without_columns(_: Value) -> Value:
@@ -29,31 +33,50 @@ JSON_RECORDS: Final = tuple(
 """They need a list of column definitions in FROM, with which `with_columns` makes another function of them."""
 
 
-@cache
+@lru_cache(1_024)
 def with_columns(name: str, columns: tuple[tuple[str, SqlType], ...]) -> Function:
     """One of `JSON_RECORDS` for these names and types of columns."""
     type_ = next(function.parameters[0] for function in JSON_RECORDS if function.name == name)
-    return returning(name, (type_,), columns, partial(_records if name.endswith("set") else _record, name, columns))
+
+    def rows(document: Json) -> Iterator[Value]:
+        return (row.values if len(columns) > 1 else row[0] for row in _records(name, columns, None, document))
+
+    return returning(name, (type_,), tuple((column, declared.base) for column, declared in columns), rows)
 
 
-def _record(name: str, columns: tuple[tuple[str, SqlType], ...], document: Json) -> Iterator[Value]:
-    kind = kind_of(document.text)
-    if kind != "object":
-        kind = kind if kind == "array" else "scalar"
-        raise InvalidParameterValueError(f"cannot call {name} on a{'n' * (kind == 'array')} {kind}")
-    found = dict(members(document.text))
-    values = tuple(_value(found.get(column), column_type) for column, column_type in columns)
-    yield values if len(values) > 1 else values[0]
+@lru_cache(1_024)
+def populating(row: SqlType) -> Sequence[Function]:
+    """`json_populate_record(base, document)` and its relatives for a row type. `base` has the missing values."""
+    found: list[Function] = []
+    for type_ in (JSON, JSONB) if row.fields else ():
+        one, many = f"{type_}_populate_record", f"{type_}_populate_recordset"
+        found.append(Function(one, (row, type_), row, partial(_record, one, row.fields), strict=False, nullable=True))
+        function = returning(many, (row, type_), ((many, row),), partial(_records, many, row.fields))
+        found.append(replace(function, strict=False))
+    return found
 
 
-def _records(name: str, columns: tuple[tuple[str, SqlType], ...], document: Json) -> Iterator[Value]:
-    kind = kind_of(document.text)
-    if kind != "array":
-        raise InvalidParameterValueError(f"cannot call {name} on a{'n object' if kind == 'object' else ' scalar'}")
-    for part in elements(document.text):
+def _record(name: str, columns: _Columns, base: Record | None, document: Json | None) -> Record | None:
+    return next(_records(name, columns, base, document), base)
+
+
+def _records(name: str, columns: _Columns, base: Record | None, document: Json | None) -> Iterator[Record]:
+    if document is None:
+        return
+    kind, is_set = kind_of(document.text), name.endswith("set")
+    if kind != ("array" if is_set else "object"):
+        given = f"an {kind}" if kind in ("array", "object") else "a scalar"
+        raise InvalidParameterValueError(f"cannot call {name} on {given}")
+    names = tuple(column for column, _ in columns)
+    for part in elements(document.text) if is_set else (document.text,):
         if kind_of(part) != "object":
             raise InvalidParameterValueError(f"argument of {name} must be an array of objects")
-        yield from _record(name, columns, Json(part))
+        found = dict(members(part))
+        values = (
+            _value(found.get(column), type_) if base is None or column in found else base[place]
+            for place, (column, type_) in enumerate(columns)
+        )
+        yield Record(names, tuple(values))
 
 
 def _value(part: str | None, type_: SqlType) -> Value:
@@ -62,6 +85,8 @@ def _value(part: str | None, type_: SqlType) -> Value:
         return None
     if type_ in (JSON, JSONB):
         return Json(part) if type_ is JSON else Jsonb.parse(part)
+    if type_.fields and part[0] == "{":
+        return _record("populate_composite", type_.fields, None, Json(part))
     if type_.element is not None and part[0] != '"':
         return _array(part, type_.element)
     text = as_text(part) or ""

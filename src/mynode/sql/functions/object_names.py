@@ -35,7 +35,7 @@ from mynode.values.types import (
 
 
 class ObjectNames(Protocol):
-    """Finds objects in the catalog. `kind` is one of the types in `values.types.REGISTERED`, except REGTYPE."""
+    """Finds objects in the catalog. `kind` is one of the types in `values.types.REGISTERED`."""
 
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:
         """The oid of the object with this name, in the schema or on the search path."""
@@ -90,7 +90,8 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
         if name in _PSEUDO_TYPES:
             return ObjectId(_PSEUDO_TYPES[name], name)
         found = type_from_text(name)
-        return None if found is None else ObjectId(found.oid, str(found.base))
+        if found is not None or read_name(text) is None:
+            return None if found is None else ObjectId(found.oid, str(found.base))
     parts = read_name(text)
     if parts is None:
         raise InvalidNameError("invalid name syntax")
@@ -102,11 +103,8 @@ def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
     """The number with the name of its object. Without an object, it is shown as a number."""
     if not oid:
         return ObjectId(0, _NONE)
-    if kind is REGTYPE:
-        known = type_of_oid(oid)
-        name = _PSEUDO_TYPE_NAMES.get(oid) if known is None else str(known)
-    else:
-        name = context.facts().name_of(kind, oid)
+    known = type_of_oid(oid) or _PSEUDO_TYPE_NAMES.get(oid) if kind is REGTYPE else None
+    name = context.facts().name_of(kind, oid) if known is None else str(known)
     return ObjectId(oid, name or str(oid))
 
 

@@ -194,7 +194,16 @@ def _searched(text: str, segment: _Segment, place: int) -> int:
     return -1
 
 
+def _operator(symbol: str) -> Function:
+    """LIKE as an operator, for `LIKE ANY (array)`."""
+    test, is_negated = ilike if "*" in symbol else like, "!" in symbol
+    return Function(
+        symbol, (TEXT, TEXT), BOOLEAN, lambda text, pattern: test(text, pattern, "\\") != is_negated, is_operator=True
+    )
+
+
 PATTERNS: Final = (
+    *map(_operator, ("~~", "~~*", "!~~", "!~~*")),
     Function("like", (TEXT, TEXT, TEXT), BOOLEAN, like),
     Function("ilike", (TEXT, TEXT, TEXT), BOOLEAN, ilike),
 )

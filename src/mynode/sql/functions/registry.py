@@ -31,7 +31,7 @@ from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionErro
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import extreme_of_enum
 from mynode.sql.functions.arithmetic import ARITHMETIC
-from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, row_functions
+from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, functions_for
 from mynode.sql.functions.bits import BITS
 from mynode.sql.functions.catalog import CATALOG
 from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum
@@ -48,7 +48,7 @@ from mynode.sql.functions.intervals import INTERVAL_AGGREGATES, INTERVALS
 from mynode.sql.functions.json_changes import JSON_CHANGES
 from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
-from mynode.sql.functions.json_records import JSON_RECORDS
+from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
 from mynode.sql.functions.mathematics import MATHEMATICS
 from mynode.sql.functions.number_reading import NUMBER_READING
@@ -67,6 +67,7 @@ from mynode.sql.functions.trigonometry import TRIGONOMETRY
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.syntax.other_databases import hint_for_function, refuse_full_text
 from mynode.values.casts import CastLevel, find_cast
+from mynode.values.compare import has_labels
 from mynode.values.types import (
     ANY,
     ANY_ARRAY,
@@ -242,9 +243,11 @@ def _functions_for(name: str, types: tuple[SqlType, ...], untyped_parameter: boo
 
 
 def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) -> Sequence[Function]:
-    """The functions with this name. For row values there are more, because each has a type of its own."""
-    row = next((type_.element or type_ for type_ in types if has_rows(type_)), None)
-    return known if row is None else (*known, *(each for each in row_functions(row) if each.name == name))
+    """The functions with this name, including those that are made for each row type and enumerated type."""
+    single = next((type_.element or type_ for type_ in types if has_rows(type_) or has_labels(type_)), None)
+    if single is None:
+        return known
+    return (*known, *(each for each in (*functions_for(single), *populating(single)) if each.name == name))
 
 
 def _plain(type_: SqlType) -> SqlType:

@@ -6,12 +6,14 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from decimal import Decimal
 from functools import cache
-from typing import Final
+from itertools import accumulate, repeat, takewhile
+from typing import Any, Final
 
 from mynode.base.invariant import unreachable
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidParameterValueError, UndefinedColumnError
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.numeric import add
 from mynode.sql.syntax.keywords import BARE_ALIASES, COLUMN_ONLY, FUNCTION_ONLY, RESERVED, UNRESERVED
 from mynode.values.types import BIGINT, BOOLEAN, CHAR_BYTE, INTEGER, NUMERIC, RECORD, TEXT, Row, SqlType, Value
 
@@ -69,14 +71,16 @@ def only_column(function: Function, name: str) -> Function:
     return replace(function, result=function.columns[place][1], columns=(function.columns[place],), rows=values)
 
 
-def _series(start: int | Decimal, stop: int | Decimal, step: int | Decimal = 1) -> Iterator[int | Decimal]:
+def _series(start: Any, stop: Any, step: Any = 1) -> Iterable[int | Decimal]:
     if not step:
         raise InvalidParameterValueError("step size cannot equal zero")
-    value = start
-    while value <= stop if step > 0 else value >= stop:
-        pause_if_due()
-        yield value
-        value += step
+    if isinstance(start, int):
+        return range(start, stop + (1 if step > 0 else -1), step)
+    for name, value in (("start value", start), ("stop value", stop), ("step size", Decimal(step))):
+        if not value.is_finite():
+            raise InvalidParameterValueError(f"{name} cannot be {'NaN' if value.is_nan() else 'infinity'}")
+    values = accumulate(with_pauses(repeat(Decimal(step))), add, initial=start)
+    return takewhile(stop.__ge__ if step > 0 else stop.__le__, values)
 
 
 _KINDS: Final = (

@@ -9,21 +9,32 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from datetime import date, datetime, time, timedelta
 from functools import partial
 from itertools import chain, pairwise, repeat
+from math import inf
 from typing import Any, Final, Protocol, TypeAlias
 
-from mynode.base.sql_errors import InvalidArgumentForNthValueError, InvalidArgumentForNtileError
+from mynode.base.sql_errors import DatetimeOverflowError, InvalidArgumentForNthValueError, InvalidArgumentForNtileError
+from mynode.sql.functions.date_arithmetic import minus, plus
 from mynode.sql.functions.numeric import add, subtract
+from mynode.values.datetimes import MICROSECOND, microseconds_of, midnight, since_midnight
+from mynode.values.intervals import Interval
 from mynode.values.reals import exact
 from mynode.values.types import (
     ANY,
     BIGINT,
+    DATE,
     FLOAT,
     INTEGER,
+    INTERVAL,
     NUMERIC,
     REAL,
     SMALLINT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    TIMETZ,
     SqlType,
     Value,
 )
@@ -189,7 +200,33 @@ class RangeOffset:
     plus: Callable[[Any, Any], Any]
 
 
+def _moved_on_calendar(sign: int, value: date, offset: Interval) -> float:
+    """The time before or after an interval, in microseconds; infinite if it is outside the calendar."""
+    start = value if isinstance(value, datetime) else midnight(value)
+    try:
+        return microseconds_of((plus if sign > 0 else minus)(start, offset).replace(tzinfo=None))
+    except DatetimeOverflowError:
+        return sign * inf
+
+
+def _moved_on_clock(sign: int, value: time, offset: Interval) -> tuple[int, timedelta]:
+    """Times of day do not wrap around at midnight here, and the months and days of the offset do not count."""
+    zone = value.utcoffset() or timedelta()
+    return (since_midnight(value) - zone) // MICROSECOND + sign * offset.parts[2], -zone
+
+
+def _moved_interval(sign: int, value: Interval, offset: Interval) -> int:
+    return value // MICROSECOND + sign * (offset // MICROSECOND)
+
+
+def _by_interval(move: Callable[..., Any]) -> RangeOffset:
+    return RangeOffset(INTERVAL, Interval(), partial(move, -1), partial(move, 1))
+
+
 RANGE_OFFSETS: Final = {
+    **dict.fromkeys((DATE, TIMESTAMP, TIMESTAMPTZ), _by_interval(_moved_on_calendar)),
+    **dict.fromkeys((TIME, TIMETZ), _by_interval(_moved_on_clock)),
+    INTERVAL: _by_interval(_moved_interval),
     **dict.fromkeys((SMALLINT, INTEGER, BIGINT), RangeOffset(BIGINT, 0, operator.sub, operator.add)),
     NUMERIC: RangeOffset(NUMERIC, 0, subtract, add),
     FLOAT: RangeOffset(FLOAT, 0, operator.sub, operator.add),

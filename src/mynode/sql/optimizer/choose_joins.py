@@ -23,10 +23,12 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.plan.expressions import (
     Call,
+    ColumnValue,
     Expression,
     PlanColumn,
     as_outer,
@@ -57,7 +59,9 @@ def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
     if not lookups:
         return hashed
     best = min(lookups, key=cost_of)
-    return best if estimated_rows(best.left) <= FEW_LOOKUPS or cost_of(best) < cost_of(hashed) else hashed
+    is_quadratic = not hashed.keys and estimated_rows(hashed.right) > FEW_LOOKUPS
+    is_cheap = estimated_rows(best.left) <= FEW_LOOKUPS or cost_of(best) < cost_of(hashed)
+    return best if is_quadratic or is_cheap else hashed
 
 
 def _smaller_right(node: plan.Join) -> plan.Join:
@@ -93,11 +97,31 @@ def _lookup(node: plan.Join, condition: Expression) -> plan.LookupJoin | None:
         return None
     table = replace(right, path=None, access=plan.FullScan(), settled=())
     conditions = (*(as_outer(part, left_columns) for part in conditions), *right.settled)
-    lookup = unite_indexes(use_index(plan.Filter(table, conjunction(conditions) or condition)))
-    scans = (below for below in nodes(lookup) if isinstance(below, plan.Scan))
-    if not all(_is_by_key(scan, left_columns) for scan in scans):
+    filtered = plan.Filter(table, conjunction(conditions) or condition)
+    lookup = unite_indexes(use_index(filtered))
+    scans = [below for below in nodes(lookup) if isinstance(below, plan.Scan)]
+    if all(_is_by_key(scan, left_columns) for scan in scans):
+        return plan.LookupJoin(node.kind, node.left, lookup, node.rows)
+    if _hashed(node, condition).keys:
         return None
-    return plan.LookupJoin(node.kind, node.left, lookup, node.rows)
+    found = lookup if all(_is_between(scan, left_columns) for scan in scans) else _by_elements(filtered)
+    return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
+
+
+def _is_between(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
+    """Whether the scan reads a range with two ends for each left row: `ON b.at BETWEEN a.since AND a.until`."""
+    access = scan.access
+    return isinstance(access, plan.KeyRange) and bool(access.low and access.high and outer_columns(scan) & left)
+
+
+def _by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
+    """A look-up for each element of an array, for `ON tag.id = ANY (post.tags)`."""
+    semi = join_arrays(filtered)
+    if not isinstance(semi, plan.Join) or semi.condition is None:
+        return None
+    join = plan.Join(plan.JoinKind.INNER, plan.Distinct(semi.right), semi.left, semi.condition)
+    lookup = _lookup(replace(join, rows=estimated_rows(semi.right)), semi.condition)
+    return lookup and plan.Project(lookup, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
 
 
 def _catalog_lookup(

@@ -1,4 +1,4 @@
-"""Moves conditions down in the plan, below joins, sorts, groups and derived tables, so that rows are rejected early.
+"""Moves conditions down in the plan, below joins, unions, sorts, groups and derived tables, to reject rows early.
 
     SELECT * FROM t, u WHERE t.id = u.t_id AND t.a = 10 AND u.b > 5
 
@@ -59,6 +59,14 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             below = [part for part in moving if node.column not in columns_in(part)]
             changed = replace(node, input=_filtered(node.input, below)) if below else node
             return _filter_above(changed, (*on_result, *staying))
+        case plan.LookupJoin():  # LATERAL, or a function that returns rows
+            left = frozenset(node.left.columns)
+            below = [part for part in moving if columns_in(part) <= left]
+            changed_join = replace(node, left=_filtered(node.left, below)) if below else node
+            return _filter_above(changed_join, [part for part in conditions if part not in below])
+        case plan.SetOperation(plan.SetOperator.UNION) if moving:
+            sides = [_filtered(side, _renamed(moving, node.columns, side.columns)) for side in (node.left, node.right)]
+            return _filter_above(replace(node, left=sides[0], right=sides[1]), staying)
         case plan.Project():
             values = dict(zip(node.columns, node.values, strict=True))
             return _filtered_below(node, values, moving, staying)
@@ -69,6 +77,13 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             same = {value.column: value for value in partition if isinstance(value, ColumnValue)}
             return _filtered_below(node, same, moving, staying)
     return _filter_above(node, conditions)
+
+
+def _renamed(
+    conditions: Sequence[Expression], old: Sequence[PlanColumn], new: Sequence[PlanColumn]
+) -> list[Expression]:
+    values: dict[Expression, Expression] = dict(zip(map(ColumnValue, old), map(ColumnValue, new), strict=True))
+    return [substitute(part, values.get) for part in conditions]
 
 
 def _filtered_below(

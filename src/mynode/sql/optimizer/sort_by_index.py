@@ -23,12 +23,13 @@ from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.plan.expressions import Expression, conjuncts, is_nullable
+from mynode.values.compare import has_labels
 
 
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Sort):
         return node
-    if any(key.value.type.labels for key in node.keys):
+    if any(has_labels(key.value.type) for key in node.keys):
         return node
     match node.input:
         case plan.Scan() as scan:

@@ -198,12 +198,14 @@ class DropTable:
 class ChangeTypes:
     """Stores schemas with other types. `tag` is that of the statement.
 
-    `relations` are the tables and views with columns whose type has changed.
+    `views` and `tables` change with them.
     """
 
     tag: str
     schemas: tuple[Schema, ...]
-    relations: tuple[Table | View, ...] = ()
+    views: tuple[View, ...] = ()
+    tables: tuple[AlterTable, ...] = ()
+    dropped_views: tuple[View, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

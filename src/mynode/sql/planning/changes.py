@@ -27,7 +27,9 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import applied, per_row, value_rows
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, is_nullable
+from mynode.sql.functions.arrays import with_element
+from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, is_nullable
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
 from mynode.sql.planning.from_clause import side_by_side
@@ -35,7 +37,7 @@ from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import JSONB, TEXT
+from mynode.values.types import INTEGER, JSONB, TEXT
 
 
 @dataclass(frozen=True, slots=True)
@@ -265,10 +267,18 @@ class ChangePlanner:
     ) -> Expression:
         """The new value of a column for `column[i][j] = value`. `before` is its value after earlier assignments."""
         name, value, subscripts = assignment.column, assignment.value, assignment.subscripts
-        if column.type is not JSONB:
-            raise FeatureNotSupportedError("only parts of a JSONB can be assigned", position=name.position)
         if isinstance(value, ast.Default):
             raise FeatureNotSupportedError("cannot set a part of a value to DEFAULT", position=name.position)
+        element, first = column.type.element, subscripts[0]
+        if element is not None and len(subscripts) == 1 and not first.is_slice and first.low is not None:
+            array = column.type.base
+            function = Function("array_set", (array, element.base, INTEGER), array, with_element, strict=False)
+            place = binder.of_type(first.low, INTEGER, "a subscript", CastLevel.ASSIGNMENT)
+            return Call(function, (before, binder.assigned(value, element, column.name), place))
+        if column.type is not JSONB:
+            raise FeatureNotSupportedError(
+                "only parts of a JSONB and elements of a one-dimensional array can be assigned", position=name.position
+            )
         steps = [binder.bind(part.low or ast.NullLiteral(name.position)) for part in subscripts]
         new = binder.assigned(value, JSONB, column.name)
         return changed_part(TypedCalls(self._parameters), before, subscripts, steps, new, name.position)

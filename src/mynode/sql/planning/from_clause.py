@@ -33,6 +33,7 @@ from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, resolve_type
 from mynode.sql.binding.privileges import access_of
+from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.subqueries import Pending, applied
 from mynode.sql.catalog.objects import FIRST_ID
@@ -160,7 +161,7 @@ class FromPlanner:
         name = reference.alias or calls[0].function.name
         for call in calls:
             returned = call.function.columns or ((call.function.name, call.type),)
-            if len(returned) == 1 and len(calls) == 1:
+            if len(returned) == 1 and len(calls) == 1 and returned[0][0] == call.function.name:
                 returned = ((name, returned[0][1]),)
             columns += [self._ids.column(column, type_, nullable=True) for column, type_ in returned]
         if reference.with_ordinality:
@@ -172,7 +173,18 @@ class FromPlanner:
             results = applied(plan.ValueRows(((),), ()), [subquery.with_operands(_all_outer) for subquery in pending])
             joined = plan.LookupJoin(plan.JoinKind.INNER, results, node)
             node = plan.Project(joined, tuple(map(ColumnValue, columns)), tuple(columns))
-        return _called(node, name, reference)
+        if any(call.type.fields for call in calls):
+            return _called(self._with_entries(node), name, reference)
+        source = Source(name, called(node.columns, name, reference.columns), is_value=len(columns) == 1)
+        return Rows(node, Scope((source,)))
+
+    def _with_entries(self, node: plan.QueryNode) -> plan.Project:
+        """The node with a column for each entry of its row values."""
+        entries: list[tuple[str, Expression]] = []
+        for value in map(ColumnValue, node.columns):
+            entries += all_entries(value, 0) if value.type.fields else [(value.column.name, value)]
+        columns = tuple(self._ids.column(name, value.type, nullable=True) for name, value in entries)
+        return plan.Project(node, tuple(value for _, value in entries), columns)
 
     def _joined(
         self, kind: ast.JoinKind, left: plan.QueryNode, right: plan.QueryNode, condition: Expression | None

@@ -314,12 +314,14 @@ class QueryPlanner:
         """ORDER BY, DISTINCT, LIMIT and the select list.
 
         Sub-queries that only the select list uses run after the LIMIT, for fewer rows. Functions that return rows are
-        called first.
+        called first, or after a sorted DISTINCT ON that does not use them.
         """
         outputs, keys, distinct_on, pending = chosen.outputs, chosen.keys, chosen.distinct_on, chosen.pending
         returning_rows = {subquery.column for subquery in pending if isinstance(subquery.question, EachRow)}
-        needed, pending = parted(pending, returning_rows)
-        node = applied(node, needed)
+        deciding = parted(pending, columns_of([*distinct_on, *(key.value for key in keys)]))[0] if distinct_on else ()
+        if not (distinct_on and keys) or any(each.column in returning_rows for each in deciding):
+            needed, pending = parted(pending, returning_rows)
+            node = applied(node, needed)
         if select.distinct and not distinct_on:
             return self._distinct(applied(node, pending), outputs, keys, query)
         if not distinct_on and any(is_volatile(key.value) for key in keys):
@@ -331,6 +333,8 @@ class QueryPlanner:
             _check_order(distinct_on, keys, query)
             needed, pending = parted(pending, columns_of(distinct_on))
             node = plan.FirstOfEach(applied(node, needed), tuple(distinct_on))
+            needed, pending = parted(pending, returning_rows)
+            node = applied(node, needed)
         return self._projected(applied(self._limited(node, query, keys), pending), outputs)
 
     def _distinct(

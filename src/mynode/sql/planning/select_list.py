@@ -9,7 +9,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import AmbiguousColumnError, GroupingError, InvalidColumnReferenceError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    AmbiguousColumnError,
+    GroupingError,
+    InvalidColumnReferenceError,
+    SqlSyntaxError,
+    WindowingError,
+)
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.implied_names import implied_name
 from mynode.sql.binding.row_values import all_entries
@@ -18,6 +24,7 @@ from mynode.sql.binding.subqueries import Pending, operands
 from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey
 from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.tracks import HIDDEN
+from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
 
 
@@ -101,6 +108,8 @@ def grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, bi
         return binder.value(node)
     if aggregate_calls([selected]):
         raise GroupingError("aggregate functions are not allowed in GROUP BY", position=node.position)
+    if window_calls([selected]):
+        raise WindowingError("window functions are not allowed in GROUP BY", position=node.position)
     return selected
 
 

@@ -9,7 +9,6 @@ from typing import assert_never
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COLUMNS
 from mynode.base.sql_errors import (
-    DependentObjectsError,
     DuplicateColumnError,
     DuplicateObjectError,
     DuplicateTableError,
@@ -61,8 +60,7 @@ from mynode.sql.schema.sequences import (
     without_defaults,
 )
 from mynode.sql.schema.tables import define_check, define_column, key_positions
-from mynode.sql.schema.types import with_domains
-from mynode.sql.schema.views import needs_key, uses_column
+from mynode.sql.schema.views import needs_key, still_needed, uses_column
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import holds_the_same
@@ -219,8 +217,8 @@ class _Alteration:
             raise ProgramLimitExceededError(f"tables can have at most {MAX_COLUMNS} columns", position=action.position)
         column = define_column(definition, table.slots, in_key=False, ids=self._ids)
         table = replace(table, columns=(*table.columns, column), slots=table.slots + 1)
-        self._table = with_domains(with_sequences(table, (definition,), self._tables), (definition,))
-        self._checks += [check.name for check in self._table.checks[len(table.checks) :]]
+        self._table = with_sequences(table, (definition,), self._tables)
+        self._checks += [column.domain.name] if column.domain else []
         column = self._table.columns[-1]
         value = default_of(column, self._ids)
         if is_volatile(value) or column.generated is not None:
@@ -299,7 +297,7 @@ class _Alteration:
         table = shown(self._table.key)
         what = f"column {action.column.name} of table {table}"
         if dependent and not action.cascade:
-            raise _needed(what, [f"column {name} of table {table} depends on {what}" for name in dependent])
+            raise still_needed(what, [f"column {name} of table {table} depends on {what}" for name in dependent])
         self._tables.cascade([f"column {name} of table {table}" for name in dependent])
         for name in dependent:
             self._drop_column(replace(action, column=replace(action.column, name=name)))
@@ -345,6 +343,8 @@ class _Alteration:
             if not action.if_exists:
                 raise InvalidTableDefinitionError(f"{what} is not an identity column", position=action.column.position)
             self._tables.skip(f"{what} is not an identity column")
+        elif action.options is not None:
+            raise FeatureNotSupportedError("change the options of an identity in an ALTER TABLE without other actions")
         elif action.identity is None:
             self._dropped_sequences += [] if column.sequence is None else [column.sequence]
             self._change_column(position, replace(column, identity=None, sequence=None))
@@ -357,6 +357,7 @@ class _Alteration:
         refuse_viewed(column, self._before, self._tables.catalog, action.column.position)
         refuse_type_change(self._table, position, action)
         changed = with_type(column, action, self._ids)
+        self._checks += [changed.domain.name] if changed.domain else []
         if action.using is None and is_widening(column.type, changed.type):
             self._change_column(position, changed)
             return
@@ -576,7 +577,7 @@ class _Alteration:
         self._change_references(change)
         if constraints and not cascade:
             self._table, self._others = before
-            raise _needed(what, [f"{constraint} depends on {what}" for constraint in constraints])
+            raise still_needed(what, [f"{constraint} depends on {what}" for constraint in constraints])
         self._tables.cascade(constraints)
 
     def _drop_views(self, depends: Callable[[View], bool], what: str, *, cascade: bool) -> None:
@@ -586,15 +587,7 @@ class _Alteration:
             view for _, view in sorted(catalog.views.items()) if view.uses_any((self._before.key,)) and depends(view)
         ]
         if using and not cascade:
-            raise _needed(what, [f"view {shown(view.key)} depends on {what}" for view in using])
+            raise still_needed(what, [f"view {shown(view.key)} depends on {what}" for view in using])
         dropped = (*using, *catalog.views_on([view.key for view in using]))
         self._dropped_views.update((view.key, view) for view in dropped)
         self._tables.cascade([f"view {shown(view.key)}" for view in dropped])
-
-
-def _needed(what: str, details: list[str]) -> DependentObjectsError:
-    return DependentObjectsError(
-        f"cannot drop {what} because other objects depend on it",
-        detail="\n".join(details),
-        hint="Use DROP ... CASCADE to drop the dependent objects too.",
-    )

@@ -15,7 +15,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Column, Identity, Sequence, Table
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
-from mynode.sql.binding.names import resolve_column_type, shown
+from mynode.sql.binding.names import domain_named, resolve_column_type, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of
@@ -29,6 +29,7 @@ from mynode.values.types import BPCHAR, INTEGERS, NUMERIC, TEXTS, SqlType
 def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
     """The column with its new type. Raises `DatatypeMismatchError` if its default cannot be converted."""
     changed = replace(column, type=resolve_column_type(action.type))
+    changed = replace(changed, domain=domain_named(action.type))
     if column.identity is not None:
         if changed.type not in INTEGERS:
             raise InvalidParameterValueError(

@@ -12,19 +12,21 @@ from mynode.base.sql_errors import (
     UndefinedTableError,
 )
 from mynode.relation.roles import OWNERSHIP
-from mynode.relation.schema import Check, ForeignKey, Index, PrimaryKey, Table
+from mynode.relation.schema import Check, ForeignKey, Index, PrimaryKey, Table, UserType
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.schema.sequences import find_sequence
+from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
 
-Part = TypeVar("Part", Check, ForeignKey, Index)
+Part = TypeVar("Part", Check, ForeignKey, Index, UserType)
 
 
 def plan_comment(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
     """The plan of a COMMENT ON. Raises `SqlError` if the object does not exist."""
     planned = _commented(statement, tables)
-    tables.need(OWNERSHIP, planned.object)
+    if statement.kind not in (ast.Commented.TYPE, ast.Commented.DOMAIN):  # `find_type` checks their owner.
+        tables.need(OWNERSHIP, planned.object)
     return planned
 
 
@@ -36,6 +38,9 @@ def _commented(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
             if schema is None:
                 raise InvalidSchemaNameError(f'schema "{name}" does not exist', position=name.position)
             return plan.CommentOn(replace(schema, comment=text))
+        case ast.Commented.TYPE | ast.Commented.DOMAIN:
+            schema, found = find_type(name, tables, only_domain=statement.kind is ast.Commented.DOMAIN)
+            return plan.CommentOn(replace(schema, types=_with_comment(schema.types, found.name, text)))
         case ast.Commented.SEQUENCE:
             return plan.CommentOn(replace(find_sequence(name, tables), comment=text))
         case ast.Commented.INDEX:

@@ -21,6 +21,7 @@ from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
 from mynode.sql.schema.sequences import owned_by, without_defaults
+from mynode.sql.schema.types import refuse_named_types
 from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
@@ -51,6 +52,7 @@ def rename_schema(statement: ast.RenameSchema, tables: TableNames) -> plan.Renam
     tables.need(OWNERSHIP, schema)
     tables.need(CREATE, catalog.here)
     _check_new(statement.new_name, tables)
+    refuse_named_types(schema, catalog)
     keys = {
         relation.key: relation_key(new, relation.name) for relation in catalog.relations() if relation.schema == old
     }
@@ -96,6 +98,8 @@ def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog
     keys = {table.key for table in dropped.tables}
     for table in dropped.tables:
         yield f"table {shown(table.key)}", f"schema {table.schema}"
+    for schema in schemas:
+        yield from ((f"type {schema}.{one.name}", f"schema {schema}") for one in catalog.schemas[schema].types)
     for sequence in dropped.sequences:
         if sequence.belongs_to is None:
             yield f"sequence {shown(sequence.key)}", f"schema {sequence.schema}"

@@ -20,6 +20,7 @@ from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.show import show_columns, show_indexes, show_view_columns
+from mynode.sql.plan.result import Notice
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_changes import with_changes
@@ -38,7 +39,7 @@ from mynode.sql.schema.sequences import (
 )
 from mynode.sql.schema.tables import define_table, table_of_query
 from mynode.sql.schema.truncate import plan_truncate
-from mynode.sql.schema.types import add_label, create_type, drop_type, with_domains
+from mynode.sql.schema.types import alter_type, create_type, drop_type
 from mynode.sql.schema.views import create_view, drop_view, views_to_drop
 from mynode.sql.syntax import ast
 
@@ -93,6 +94,8 @@ class Planner:
                 return self._create_table(statement)
             case ast.CreateTableAs():
                 return self._create_table_as(statement)
+            case ast.AlterTable(name, _, [ast.RenameTable() | ast.SetSchema() as move]) if self._tables.sequence(name):
+                return alter_sequence(ast.AlterSequence(name, False, move, statement.position), self._tables)
             case ast.AlterTable():
                 return plan_alter_table(statement, self._tables, self._ids)
             case ast.Truncate():
@@ -111,8 +114,8 @@ class Planner:
                 return plan_comment(statement, self._tables)
             case ast.CreateEnum() | ast.CreateDomain():
                 return create_type(statement, self._tables)
-            case ast.AddLabel():
-                return add_label(statement, self._tables)
+            case ast.AlterType():
+                return alter_type(statement, self._tables)
             case ast.DropType():
                 return drop_type(statement, self._tables)
             case ast.CreateSequence():
@@ -136,7 +139,7 @@ class Planner:
             case ast.Insert() | ast.Update() | ast.Delete():
                 return self._change(statement, self._queries())
             case ast.Merge():
-                queries = self._queries()
+                queries = self._queries().after_with(statement.common_tables)
                 merges = tuple(self._change(one, queries) for one in statement.changes)
                 return plan.Merge(self._tables.find(statement.table.table), merges)
             case ast.WithChanges():
@@ -173,9 +176,18 @@ class Planner:
         table = replace(table, on_commit=statement.on_commit)
         return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data)
 
+    def _without_search(self, column: ast.ColumnDefinition) -> ast.ColumnDefinition:
+        """A `tsvector` column keeps its text, so that the rest of a dump with such a table can be loaded."""
+        if column.type.name != "tsvector":
+            return column
+        message = f'full-text search is not supported yet: column "{column.name}" gets the type text'
+        self._tables.notices.append(Notice(message, FeatureNotSupportedError.sqlstate, "WARNING"))
+        return replace(column, type=replace(column.type, name="text"))
+
     def _create_table(self, statement: ast.CreateTable) -> plan.CreateTable:
+        statement = replace(statement, columns=tuple(map(self._without_search, statement.columns)))
         table = define_table(statement, self._schema_of(statement), self._ids)
-        table = with_domains(with_sequences(table, statement.columns, self._tables), statement.columns)
+        table = with_sequences(table, statement.columns, self._tables)
         table = replace(table, indexes=unique_indexes(statement, table, self._tables))
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
         keys = foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))

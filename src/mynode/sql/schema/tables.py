@@ -18,9 +18,10 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
-from mynode.sql.binding.names import resolve_column_type
+from mynode.sql.binding.names import domain_named, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check, bind_default
+from mynode.sql.binding.type_names import for_storing
 from mynode.sql.plan.declared_types import declared_types
 from mynode.sql.plan.expressions import columns_in
 from mynode.sql.schema.constraint_names import default_name, default_names
@@ -140,10 +141,19 @@ def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, 
     default = None
     if definition.default is not None:
         bind_default(definition.default.expression, type_, definition.name, ids)
-        default = definition.default.text
+        default = for_storing(definition.default.text)
     not_null = definition.not_null or in_key or identity is not None
     generated = None if definition.generated is None else without_table(definition.generated.text)
-    return Column(definition.name, type_, not_null, slot, default, identity, generated=generated)
+    return Column(
+        definition.name,
+        type_,
+        not_null,
+        slot,
+        default,
+        identity,
+        generated=generated,
+        domain=domain_named(definition.type),
+    )
 
 
 def _primary_key(statement: ast.CreateTable, positions: dict[str, int]) -> PrimaryKey | None:

@@ -1,139 +1,356 @@
-"""CREATE, ALTER and DROP of enumerated types and domains, and the rules that columns have from their domains."""
+"""CREATE, ALTER and DROP of enumerated types and domains.
+
+A column has a copy of its type and its domain, so a table's record says everything about its rows. When a type changes,
+all copies change in the same transaction, and concurrent writers conflict with it as with any ALTER TABLE.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
+from itertools import count
+from typing import Final
 
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
+    FeatureNotSupportedError,
+    InvalidNameError,
     InvalidParameterValueError,
+    ProgramLimitExceededError,
+    UndefinedObjectError,
     UndefinedTypeError,
     WrongObjectTypeError,
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import OWNERSHIP, USAGE
-from mynode.relation.schema import Check, Schema, Table, UserType, View
+from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
-from mynode.sql.binding.names import TableNames, resolve_column_type, shown, user_type
-from mynode.sql.schema.constraint_names import default_names
-from mynode.sql.schema.renaming import rename_column
+from mynode.sql.binding.binder import check_condition
+from mynode.sql.binding.domains import domain_rule
+from mynode.sql.binding.names import TableNames, domain_named, quoted, resolve_column_type, shown, user_type_with_schema
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.stored_expressions import bind_default, domain_rules
+from mynode.sql.binding.type_names import for_storing, with_type_names
+from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression
+from mynode.sql.schema.alter_table import plan_alter_table
+from mynode.sql.schema.indexes import change_expressions
+from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
-from mynode.values.types import Category, SqlType, array_of, enum_type
+from mynode.sql.syntax.tokens import STRING, tokenize
+from mynode.values.types import SqlType, Value, array_of, enum_type
+
+_DEEPEST_DOMAIN: Final = 16
+_LONGEST_LABEL_BYTES: Final = 63
 
 
 def create_type(statement: ast.CreateEnum | ast.CreateDomain, tables: TableNames) -> plan.ChangeTypes:
     """The plan of CREATE TYPE or CREATE DOMAIN. Raises `DuplicateObjectError`."""
-    name = statement.name
-    schema = tables.catalog.schemas[tables.schema_for(name)]
-    if any(one.name == name.name for one in schema.types):
-        raise DuplicateObjectError(f'type "{name.name}" already exists', position=name.position)
+    name = statement.name.name
+    schema = tables.catalog.schemas[tables.schema_for(statement.name)]
+    _check_free(name, schema, statement.name.position)
     if isinstance(statement, ast.CreateEnum):
-        if len(set(statement.labels)) < len(statement.labels):
-            raise DuplicateObjectError("an enum label is given twice", position=name.position)
-        new = UserType(name.name, enum_type(name.name, 0, 0, statement.labels))
-        return plan.ChangeTypes("CREATE TYPE", (replace(schema, types=(*schema.types, new)),))
-    checks = tuple(
-        Check(check.name or f"{name.name}_check{number or ''}", check.condition.text)
-        for number, check in enumerate(statement.checks)
-    )
-    default = None if statement.default is None else statement.default.text
-    new = UserType(name.name, resolve_column_type(statement.type), statement.not_null, default, checks)
-    return plan.ChangeTypes("CREATE DOMAIN", (replace(schema, types=(*schema.types, new)),))
+        tag, new = "CREATE TYPE", _with_labels(UserType(name, enum_type(name, 0, 0, ())), statement.labels)
+    else:
+        base, type_ = domain_named(statement.type), resolve_column_type(statement.type)
+        if base is not None and len(base.lineage()) >= _DEEPEST_DOMAIN:
+            raise ProgramLimitExceededError(f"at most {_DEEPEST_DOMAIN} domains can be based on each other")
+        tag, new = (
+            "CREATE DOMAIN",
+            UserType(name, type_, statement.not_null, base.default if base else None, id=0, base=base),
+        )
+        if statement.default is not None:
+            new = _with_default(new, statement.default)
+        for check in statement.checks:
+            new = _with_check(new, check)
+    return plan.ChangeTypes(tag, (replace(schema, types=(*schema.types, new)),))
 
 
-def add_label(statement: ast.AddLabel, tables: TableNames) -> plan.ChangeTypes:
-    """The plan of ALTER TYPE ... ADD VALUE. Tables and views with such columns get the new type."""
-    schema, found = _find(statement.name, tables)
-    old, label = found.type, statement.label
-    if old.category is not Category.ENUM:
-        raise WrongObjectTypeError(f"{found.name} is not an enum", position=statement.name.position)
-    if label in old.labels:
-        if not statement.if_not_exists:
-            raise DuplicateObjectError(f'enum label "{label}" already exists', position=statement.position)
-        tables.skip(f'enum label "{label}" already exists', DuplicateObjectError.sqlstate)
-        return plan.ChangeTypes("ALTER TYPE", ())
-    place = len(old.labels)
-    if statement.neighbour is not None:
-        if statement.neighbour not in old.labels:
-            raise InvalidParameterValueError(f'"{statement.neighbour}" is not an existing enum label')
-        place = old.labels.index(statement.neighbour) + (not statement.is_before)
-    new = enum_type(old.name, old.oid, old.array_oid, (*old.labels[:place], label, *old.labels[place:]))
-    types = tuple(replace(one, type=new) if one.type is old else one for one in schema.types)
-    users = {relation.key: _retyped(relation, old, new) for relation, _ in _users(old, tables.catalog)}
-    return plan.ChangeTypes("ALTER TYPE", (replace(schema, types=types),), tuple(users.values()))
+def _check_free(name: str, schema: Schema, position: int) -> None:
+    if any(one.name == name for one in schema.types):
+        raise DuplicateObjectError(f'type "{name}" already exists', position=position)
 
 
-def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
-    """The plan of DROP TYPE or DROP DOMAIN. Raises `DependentObjectsError` if a column has the type."""
-    schemas = dict(tables.catalog.schemas)
-    for name in statement.names:
-        if statement.if_exists and user_type(_type_name(name)) is None:
-            tables.skip(f'type "{name}" does not exist')
-            continue
-        schema, found = _find(name, tables)
-        users = list(_users(found.type, tables.catalog)) if found.type.category is Category.ENUM else []
-        if users:
-            details = (
-                f"column {column} of {shown(relation.key)} depends on type {found.name}" for relation, column in users
-            )
-            raise DependentObjectsError(
-                f"cannot drop type {found.name} because other objects depend on it",
-                detail="\n".join(details),
-                hint="Drop these columns first, or change their type.",
-            )
-        kept = tuple(one for one in schemas[schema.name].types if one is not found)
-        schemas[schema.name] = replace(schemas[schema.name], types=kept)
-    changed = tuple(schema for name, schema in schemas.items() if schema is not tables.catalog.schemas[name])
-    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", changed)
+def _with_labels(enum: UserType, labels: tuple[str, ...]) -> UserType:
+    seen: set[str] = set()
+    for label in labels:
+        if label in seen:
+            raise DuplicateObjectError(f'enum label "{label}" already exists')
+        if len(label.encode()) > _LONGEST_LABEL_BYTES:
+            raise InvalidNameError(f"an enum label has at most {_LONGEST_LABEL_BYTES} bytes")
+        seen.add(label)
+    return replace(enum, type=enum_type(enum.name, enum.type.oid, enum.type.array_oid, labels))
+
+
+def _with_default(domain: UserType, default: ast.StoredExpression | None) -> UserType:
+    if default is not None:
+        bind_default(default.expression, domain.type, domain.name, ColumnIds())
+    return replace(domain, default=for_storing(default.text) if default else None)
+
+
+def _with_check(domain: UserType, check: ast.Check) -> UserType:
+    taken = {each.name for each in domain.checks}
+    if check.name in taken:
+        raise DuplicateObjectError(f'constraint "{check.name}" for domain "{domain.name}" already exists')
+    if any(isinstance(node, ast.TypeName) and domain_named(node) for node in ast.walk(check.condition.expression)):
+        raise FeatureNotSupportedError("a domain's condition cannot contain casts to domains", position=check.position)
+    names = (f"{domain.name}_check{number or ''}" for number in count())
+    new = Check(check.name or next(name for name in names if name not in taken), for_storing(check.condition.text))
+    changed = replace(domain, checks=tuple(sorted((*domain.checks, new), key=lambda each: each.name)))
+    domain_rule(Constant(None, domain.type.base), changed, ColumnIds(), check_condition)
+    return changed
+
+
+def find_type(name: ast.TableName, tables: TableNames, *, only_domain: bool) -> tuple[Schema, UserType]:
+    """The type with this name, and its schema. Only its owner may change it."""
+    found = user_type_with_schema(_type_name(name))
+    if found is None:
+        raise UndefinedTypeError(f'type "{name}" does not exist', position=name.position)
+    if only_domain and not found[1].is_domain:
+        raise WrongObjectTypeError(f'"{name}" is not a domain', position=name.position)
+    tables.need(USAGE, found[0])
+    tables.need(OWNERSHIP, found[1])
+    return found
 
 
 def _type_name(name: ast.TableName) -> ast.TypeName:
     return ast.TypeName(name.name, (), name.position, schema=name.schema)
 
 
-def _find(name: ast.TableName, tables: TableNames) -> tuple[Schema, UserType]:
-    """The type with this name, and its schema. Only its owner may change it."""
-    found = user_type(_type_name(name))
-    for schema in tables.catalog.schemas.values():
-        if found is not None and any(one is found for one in schema.types):
-            tables.need(USAGE, schema)
-            tables.need(OWNERSHIP, found)
-            return schema, found
-    raise UndefinedTypeError(f'type "{name}" does not exist', position=name.position)
+# --- ALTER -----------------------------------------------------------------------------------------------------------
 
 
-def _users(type_: SqlType, catalog: Catalog) -> Iterator[tuple[Table | View, str]]:
-    """The tables and views with columns of an enumerated type or of its arrays, and the names of these columns."""
-    relations: list[Table | View] = [*catalog.tables.values(), *catalog.views.values()]
-    for relation in relations:
-        for column in relation.columns:
-            if type_ in (column.type, column.type.element):
-                yield relation, column.name
+def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes:
+    """The plan of ALTER TYPE or ALTER DOMAIN. New rules are checked for all rows; a renamed label rewrites them."""
+    action, catalog = statement.action, tables.catalog
+    schema, old = find_type(statement.name, tables, only_domain=statement.kind == "domain")
+    if isinstance(action, ast.RenameTable):
+        _check_free(action.new_name.name, schema, action.position)
+    change = _Change(schema.name, old, _altered(old, action, tables))
+    schemas = [replace(each, types=tuple(map(change.user_type, each.types))) for each in catalog.schemas.values()]
+    views = tuple(new for view in catalog.views.values() if (new := change.view(view)) != view)
+    if isinstance(action, ast.RenameLabel):
+        _refuse_label_in_texts(action.old, _Change.finding(schema.name, old), catalog)
+    return plan.ChangeTypes(
+        f"ALTER {statement.kind.upper()}",
+        tuple(each for each in schemas if each != catalog.schemas[each.name]),
+        views,
+        tuple(
+            _alteration(table, changed, action)
+            for table in catalog.tables.values()
+            if (changed := change.table(table)) != table
+        ),
+    )
 
 
-def _retyped(relation: Table | View, old: SqlType, new: SqlType) -> Table | View:
-    def changed(type_: SqlType) -> SqlType:
+def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> UserType:
+    match action:
+        case ast.RenameTable():
+            renamed = replace(old, name=action.new_name.name)
+            return renamed if old.is_domain else _with_labels(renamed, old.type.labels)
+        case ast.SetDefault():
+            return _with_default(old, action.default)
+        case ast.SetNotNull():
+            return replace(old, not_null=action.not_null)
+        case ast.Check():
+            return _with_check(old, action)
+        case ast.DropConstraint():
+            checks = tuple(check for check in old.checks if check.name != action.constraint.name)
+            if checks == old.checks:
+                message = f'constraint "{action.constraint.name}" of domain "{old.name}" does not exist'
+                if not action.if_exists:
+                    raise UndefinedObjectError(message, position=action.position)
+                tables.skip(message)
+            return replace(old, checks=checks)
+    if old.is_domain:
+        raise WrongObjectTypeError(f"{old.name} is not an enum")
+    labels = list(old.type.labels)
+    named = action.old if isinstance(action, ast.RenameLabel) else action.neighbour
+    if named is not None and named not in labels:
+        raise InvalidParameterValueError(f'"{named}" is not an existing enum label')
+    if isinstance(action, ast.RenameLabel):
+        labels[labels.index(action.old)] = action.new
+    elif action.if_not_exists and action.label in labels:
+        tables.skip(f'enum label "{action.label}" already exists', DuplicateObjectError.sqlstate)
+    else:
+        labels.insert(len(labels) if named is None else labels.index(named) + (not action.is_before), action.label)
+    return _with_labels(old, tuple(labels))
+
+
+class _Change:
+    """Replaces a type of a schema by its new version, wherever the catalog has a copy of it or names it."""
+
+    def __init__(self, schema: str, old: UserType, new: UserType) -> None:
+        self._schema = schema
+        self._old = old
+        self._new = new
+
+    @classmethod
+    def finding(cls, schema: str, old: UserType) -> _Change:
+        """A change of the name. It shows what depends on the type, because exactly those objects change."""
+        new = replace(old, name=f"{old.name}'")
+        return cls(schema, old, new if old.is_domain else _with_labels(new, old.type.labels))
+
+    def type(self, type_: SqlType) -> SqlType:
+        old, new = self._old.type, self._new.type
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_
 
-    if isinstance(relation, View):
-        return replace(relation, columns=tuple(replace(one, type=changed(one.type)) for one in relation.columns))
-    return replace(relation, columns=tuple(replace(one, type=changed(one.type)) for one in relation.columns))
+    def text(self, text: str, *, is_query: bool = False) -> str:
+        if self._old.name == self._new.name:
+            return text
+        names = {(self._schema, self._old.name): f"{quoted(self._schema)}.{quoted(self._new.name)}"}
+        return with_type_names(text, lambda name: names.get((name.schema or "", name.name)), is_query=is_query)
+
+    def user_type(self, one: UserType) -> UserType:
+        one = self._new if one.oid == self._old.oid else one
+        checks = tuple(replace(check, condition=self.text(check.condition)) for check in one.checks)
+        base, default = one.base and self.user_type(one.base), one.default and self.text(one.default)
+        return replace(one, type=self.type(one.type), default=default, checks=checks, base=base)
+
+    def column(self, one: Column) -> Column:
+        return replace(one, type=self.type(one.type), domain=one.domain and self.user_type(one.domain))
+
+    def table(self, table: Table) -> Table:
+        return _with_texts(replace(table, columns=tuple(map(self.column, table.columns))), self.text)
+
+    def view(self, view: View) -> View:
+        columns = tuple(replace(column, type=self.type(column.type)) for column in view.columns)
+        return replace(view, columns=columns, query=self.text(view.query, is_query=True))
 
 
-def with_domains(table: Table, definitions: Sequence[ast.ColumnDefinition]) -> Table:
-    """The table after its last columns, which have these definitions, got the rules of their domains."""
-    columns, checks = list(table.columns), list(table.checks)
-    for place, definition in enumerate(definitions, len(columns) - len(definitions)):
-        domain, column = user_type(definition.type), columns[place]
-        if domain is None or domain.type.category is Category.ENUM or definition.type.is_array:
-            continue
-        default = column.default if column.default is not None or column.identity else domain.default
-        columns[place] = replace(column, not_null=column.not_null or domain.not_null, default=default)
-        taken = {check.name for check in checks} | set(table.constraint_names())
-        for check in domain.checks:
-            name = next(one for one in default_names(table.name, [column.name], "check") if one not in taken)
-            taken.add(name)
-            checks.append(Check(name, rename_column(check.condition, "value", column.name)))
-    return replace(table, columns=tuple(columns), checks=tuple(checks))
+def _with_texts(table: Table, change: Callable[[str], str]) -> Table:
+    columns = tuple(replace(column, default=column.default and change(column.default)) for column in table.columns)
+    return change_expressions(replace(table, columns=columns), change)
+
+
+def _alteration(before: Table, table: Table, action: ast.TypeAlteration) -> plan.AlterTable:
+    ids, rewrite = ColumnIds(), None
+    row = ids.of_table(before, before.name)
+    if isinstance(action, ast.RenameLabel):
+        values: list[Expression] = list(map(ColumnValue, row))
+        columns = list(table.columns)
+        for place, (old, new) in enumerate(zip(before.columns, table.columns, strict=True)):
+            if old.type != new.type:
+                rename = Function("rename_label", (old.type,), new.type, partial(_renamed, action))
+                values[place] = Call(rename, (values[place],))
+                default = new.default and new.default.replace(_literal(action.old), _literal(action.new))
+                columns[place] = replace(new, default=default)
+        table, rewrite = replace(table, columns=tuple(columns)), plan.Rewrite(row, tuple(values), ())
+    is_stricter = isinstance(action, ast.Check) or (isinstance(action, ast.SetNotNull) and action.not_null)
+    rules = plan.RowRules(table, row, (), tuple(domain_rules(table, row, ids)) if is_stricter else ())
+    altered = plan.Alteration(table, (), (), (), (), rules, (), (), (), (), rewrite, is_alone=False)
+    return plan.AlterTable(before, before.key, altered)
+
+
+def _renamed(action: ast.RenameLabel, value: Value) -> Value:
+    if isinstance(value, tuple):
+        return tuple([_renamed(action, element) for element in value])
+    return action.new if value == action.old else value
+
+
+def _literal(label: str) -> str:
+    return "'" + label.replace("'", "''") + "'"
+
+
+def _refuse_label_in_texts(label: str, finding: _Change, catalog: Catalog) -> None:
+    """In stored text, a label looks like any other string. It is renamed only in the defaults of its columns."""
+
+    def check(owner: str, text: str) -> str:
+        for string in (token.value for token in tokenize(text) if token.symbol == STRING):
+            if string == label or (string.startswith("{") and label in string):
+                raise DependentObjectsError(
+                    f'cannot rename the label "{label}" because the definition of {owner} contains it',
+                    hint="Drop the view, index, constraint or default, rename the label, and create it again.",
+                )
+        return text
+
+    using = {key: table for key, table in catalog.tables.items() if finding.table(table) != table}
+    for key, table in using.items():
+        change_expressions(table, partial(check, shown(key)))
+        for column in table.columns:
+            if column.default and finding.type(column.type) != column.type:
+                check(shown(key), column.default.replace(_literal(label), "NULL"))
+            elif column.default and finding.text(column.default) != column.default:
+                check(shown(key), column.default)
+    views = {key: view for key, view in catalog.views.items() if finding.view(view) != view}
+    for view in (*views.values(), *catalog.views_on([*using, *views])):
+        check(shown(view.key), view.query)
+    for _, one in _dependent_types(finding, catalog):
+        check(one.name, " , ".join((one.default or "", *(each.condition for each in one.checks))))
+
+
+def _dependent_types(finding: _Change, catalog: Catalog) -> Iterator[tuple[str, UserType]]:
+    """The type itself and the domains that use it, each with the name of its schema."""
+    for schema in catalog.schemas.values():
+        yield from ((schema.name, one) for one in schema.types if finding.user_type(one) != one)
+
+
+def refuse_named_types(schema: Schema, catalog: Catalog) -> None:
+    """Raises `FeatureNotSupportedError` if stored text names a type of this schema, which is about to be renamed."""
+    domains = [one for each in catalog.schemas.values() for one in each.types]
+    texts = [text for one in domains for text in (one.default, *(check.condition for check in one.checks)) if text]
+    for one in schema.types:
+        change = _Change.finding(schema.name, one).text
+        if (
+            any(change(text) != text for text in texts)
+            or any(_with_texts(table, change) != table for table in catalog.tables.values())
+            or any(change(view.query, is_query=True) != view.query for view in catalog.views.values())
+        ):
+            raise FeatureNotSupportedError(
+                f'cannot rename schema "{schema.name}" because a definition contains a cast to its type "{one.name}"',
+                hint="Drop the views, indexes, constraints and defaults with such casts, and create them afterwards.",
+            )
+
+
+# --- DROP ------------------------------------------------------------------------------------------------------------
+
+
+def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
+    """The plan of DROP TYPE or DROP DOMAIN. CASCADE drops columns, views and domains that use the type."""
+    catalog, named = tables.catalog, []
+    for name in statement.names:
+        if statement.if_exists and user_type_with_schema(_type_name(name)) is None:
+            tables.skip(f'type "{name}" does not exist')
+        else:
+            schema, found = find_type(name, tables, only_domain=statement.kind == "domain")
+            named.append((schema.name, found))
+    dropped = dict.fromkeys(pair for each in named for pair in _dependent_types(_Change.finding(*each), catalog))
+    findings = [_Change.finding(*pair) for pair in dropped]
+    views = {key: view for key, view in catalog.views.items() if any(each.view(view) != view for each in findings)}
+    views |= {view.key: view for view in catalog.views_on(list(views))}
+    columns = {
+        key: [column.name for column in table.columns if any(each.column(column) != column for each in findings)]
+        for key, table in catalog.tables.items()
+        if any(each.table(table) != table for each in findings)
+    }
+    dependent = [
+        *(f"type {pair[1].name}" for pair in dropped if pair not in named),
+        *(f"column {name} of table {shown(key)}" for key, names in columns.items() for name in names),
+        *(f"view {shown(key)}" for key in views),
+    ]
+    what = f"type {statement.names[0].name}"
+    if dependent and not statement.cascade:
+        raise still_needed(what, [f"{each} depends on {what}" for each in dependent])
+    tables.cascade(dependent)
+    altered = tuple(_without_columns(catalog.tables[key], names, tables) for key, names in columns.items())
+    for after in (each.alteration for each in altered if each.alteration):
+        is_used = any(each.table(after.table) != after.table for each in findings)
+        if is_used or any(other.key in columns for other in after.others):
+            detail = f"a constraint, default or index of table {shown(after.table.key)} depends on {what}"
+            raise still_needed(what, [detail], "Drop that first.")
+    schemas = tuple(
+        replace(schema, types=tuple(one for one in schema.types if (schema.name, one) not in dropped))
+        for schema in map(catalog.schemas.__getitem__, dict(dropped.keys()))
+    )
+    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", schemas, (), altered, tuple(views.values()))
+
+
+def _without_columns(table: Table, names: list[str], tables: TableNames) -> plan.AlterTable:
+    actions = tuple(ast.DropColumn(ast.Identifier(name, 0), if_exists=True, cascade=True, position=0) for name in names)
+    planned = plan_alter_table(
+        ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, actions, 0), tables, ColumnIds()
+    )
+    assert isinstance(planned, plan.AlterTable)
+    return planned

@@ -34,6 +34,7 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, quoted, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.type_names import for_storing
 from mynode.sql.plan.declared_types import declared_types
 from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
 from mynode.sql.plan.parts import expressions, nodes
@@ -74,7 +75,9 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
                 f'column "{column.name}" has pseudo-type {column.type}', position=position
             )
     uses = tuple(_use(known, tables.named[known]) for known in sorted(tables.named))
-    view = View(name, columns, _written_out(statement.text, planner.stars), uses, schema=schema)
+    view = View(
+        name, columns, for_storing(_written_out(statement.text, planner.stars), is_query=True), uses, schema=schema
+    )
     if replaced is not None:
         tables.need(OWNERSHIP, replaced)
         if view.key in tables.used_views and view.key in _reached(view, tables.catalog):
@@ -213,3 +216,12 @@ def views_to_drop(catalog: Catalog, keys: Iterable[RelationKey], kind: str, *, c
             hint="Use DROP ... CASCADE to drop the dependent objects too.",
         )
     return dependent
+
+
+def still_needed(what: str, details: list[str], hint: str = "") -> DependentObjectsError:
+    """The error for dropping something that other objects depend on."""
+    return DependentObjectsError(
+        f"cannot drop {what} because other objects depend on it",
+        detail="\n".join(details),
+        hint=hint or "Use DROP ... CASCADE to drop the dependent objects too.",
+    )

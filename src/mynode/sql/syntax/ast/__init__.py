@@ -22,5 +22,6 @@ from mynode.sql.syntax.ast.queries import *
 from mynode.sql.syntax.ast.roles import *
 from mynode.sql.syntax.ast.schema import *
 from mynode.sql.syntax.ast.statements import *
+from mynode.sql.syntax.ast.user_types import *
 from mynode.sql.syntax.ast.walking import *
 from mynode.sql.syntax.ast.windows import *

@@ -150,3 +150,4 @@ class Merge:
     table: NamedTable
     changes: tuple[Change, ...]
     position: int = field(compare=False)
+    common_tables: tuple[CommonTable, ...] = ()

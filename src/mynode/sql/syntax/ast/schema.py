@@ -11,6 +11,7 @@ from mynode.relation.schema import OnCommit as OnCommit
 from mynode.relation.schema import ReferentialAction as ReferentialAction
 from mynode.sql.syntax.ast.expressions import Expression, Identifier, TableName, TypeName
 from mynode.sql.syntax.ast.queries import Query
+from mynode.sql.syntax.ast.user_types import AddLabel, RenameLabel
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,14 +91,12 @@ class CreateEnum:
 
 
 @dataclass(frozen=True, slots=True)
-class AddLabel:
-    """`ALTER TYPE name ADD VALUE [IF NOT EXISTS] label [BEFORE | AFTER neighbour]`."""
+class AlterType:
+    """`ALTER {TYPE | DOMAIN} name action`. `kind` is `type` or `domain`. Actions on columns name the column `value`."""
 
+    kind: str
     name: TableName
-    label: str
-    if_not_exists: bool
-    neighbour: str | None
-    is_before: bool
+    action: TypeAlteration
     position: int = field(compare=False)
 
 
@@ -120,6 +119,7 @@ class DropType:
     kind: str
     names: tuple[TableName, ...]
     if_exists: bool
+    cascade: bool
     position: int = field(compare=False)
 
 
@@ -383,6 +383,8 @@ class SetSchema:
     position: int = field(compare=False)
 
 
+TypeAlteration: TypeAlias = AddLabel | RenameLabel | RenameTable | SetDefault | SetNotNull | Check | DropConstraint
+
 TableAlteration: TypeAlias = (
     AddColumn
     | DropColumn
@@ -517,6 +519,8 @@ class Commented(Enum):
     SEQUENCE = "SEQUENCE"
     TABLE = "TABLE"
     VIEW = "VIEW"
+    TYPE = "TYPE"
+    DOMAIN = "DOMAIN"
     INDEX = "INDEX"
     COLUMN = "COLUMN"
     CONSTRAINT = "CONSTRAINT"
@@ -541,7 +545,7 @@ class CommentOn:
 
 SchemaChange: TypeAlias = (
     CreateEnum
-    | AddLabel
+    | AlterType
     | CreateDomain
     | DropType
     | CreateSequence

@@ -98,7 +98,7 @@ def _parse_alter_other(cursor: Cursor, position: int) -> ast.ChangeOwner | ast.M
     if cursor.token.value == "attach":
         raise cursor.unsupported(*REFUSED["PARTITION"])
     if not at_owner(cursor):
-        raise cursor.unsupported(f"ALTER {kind}, but for OWNER TO, is")
+        raise cursor.unsupported(f"ALTER {kind}, except for OWNER TO, is")
     return parse_owner(cursor, kind, name, position)
 
 

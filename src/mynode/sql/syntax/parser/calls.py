@@ -110,9 +110,9 @@ def parse_call(cursor: Cursor, name: Token) -> ast.Expression:
         distinct = cursor.accept("DISTINCT")
         if not distinct:
             cursor.accept("ALL")
-        arguments.append(_parse_argument(cursor, names))
+        arguments += _parse_argument(cursor, names)
         while cursor.accept(","):
-            arguments.append(_parse_argument(cursor, names))
+            arguments += _parse_argument(cursor, names)
     order_by = parse_order_by(cursor) if arguments and cursor.accept_words("ORDER", "BY") else ()
     cursor.expect(")")
     type_name = name.value
@@ -142,14 +142,20 @@ def parse_call(cursor: Cursor, name: Token) -> ast.Expression:
     )
 
 
-def _parse_argument(cursor: Cursor, names: list[str]) -> ast.Expression:
-    """`[name =>] expression`. Adds the name to those of the arguments before it."""
+def _parse_argument(cursor: Cursor, names: list[str]) -> tuple[ast.Expression, ...]:
+    """`[name =>] expression`, or `VARIADIC ARRAY[expression, ...]`. Adds the name to those before it."""
+    if cursor.symbol == "VARIADIC":
+        cursor.advance()
+        array = cursor.expression_parser(cursor)
+        if not isinstance(array, ast.ArrayValue) or any(isinstance(one, ast.ArrayValue) for one in array.elements):
+            raise cursor.unsupported("VARIADIC with anything but a simple ARRAY[...] is")
+        return array.elements
     if cursor.following.symbol in ("=>", ":=") and cursor.at_name():
         names.append(cursor.advance().value)
         cursor.advance()
     elif names:
         raise SqlSyntaxError("positional argument cannot follow named argument", position=cursor.token.position)
-    return cursor.expression_parser(cursor)
+    return (cursor.expression_parser(cursor),)
 
 
 def _within_group(cursor: Cursor) -> tuple[ast.OrderItem, ...]:

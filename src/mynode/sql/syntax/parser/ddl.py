@@ -48,9 +48,11 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
         cursor.expect("INDEX")
         return parse_create_index(cursor, unique=True, position=position)
     if cursor.accept_words("OR", "REPLACE"):
+        is_temporary = cursor.token.value in ("temp", "temporary") and cursor.advance()
         refuse(cursor, "CREATE")
         cursor.expect("VIEW")
-        return _parse_create_view(cursor, or_replace=True, position=position)
+        view = _parse_create_view(cursor, or_replace=True, position=position)
+        return replace(view, view=in_temporary_schema(view.view)) if is_temporary else view
     raise cursor.error()
 
 

@@ -332,7 +332,7 @@ _PREFIXES: Final[dict[str, _Prefix]] = {
 def _binary(operator: ast.BinaryOperator, power: int) -> _Infix:
     def parse(cursor: Cursor, left: ast.Expression) -> ast.Expression:
         position = cursor.advance().position
-        if power == powers.COMPARISON and cursor.symbol in _QUANTIFIERS:
+        if cursor.symbol in _QUANTIFIERS:
             return _quantified(cursor, operator, left, position)
         return ast.Binary(operator, left, parse_expression(cursor, power), position)
 
@@ -382,6 +382,8 @@ def _like_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 
 
 def _like_by_symbol(cursor: Cursor, left: ast.Expression, symbol: str, position: int) -> ast.Expression:
+    if cursor.symbol in _QUANTIFIERS:
+        return _quantified(cursor, ast.BinaryOperator(symbol), left, position)
     case_insensitive, negated = _LIKES[symbol]
     return ast.Like(left, parse_expression(cursor, powers.OTHER), None, case_insensitive, negated, position)
 
@@ -395,12 +397,12 @@ def _quantified(
     """`ANY | SOME | ALL (query or array)` after `left operator`."""
     quantifier = _QUANTIFIERS[cursor.advance().symbol]
     cursor.expect("(")
-    if at_query(cursor):
-        return ast.QuantifiedComparison(operator, quantifier, left, _rest_of_subquery(cursor), position)
-    array = parse_expression(cursor)
-    if isinstance(array, ast.ScalarSubquery) and cursor.symbol != ")":  # as in `ANY ((SELECT 1) UNION SELECT 2)`
-        query = _rest_of_subquery(cursor, array.query)
-        return ast.QuantifiedComparison(operator, quantifier, left, query, position)
+    array = None if at_query(cursor) else parse_expression(cursor)
+    if array is None or (isinstance(array, ast.ScalarSubquery) and cursor.symbol != ")"):  # `((SELECT 1) UNION …)`
+        query = _rest_of_subquery(cursor, None if array is None else array.query)
+        if operator.value in ("=", "<>", "<", "<=", ">", ">="):
+            return ast.QuantifiedComparison(operator, quantifier, left, query, position)
+        return ast.ArrayComparison(operator, quantifier, left, ast.ArrayQuery(query, position), position)
     cursor.expect(")")
     return ast.ArrayComparison(operator, quantifier, left, array, position)
 
@@ -474,6 +476,8 @@ def _in(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 def _like(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     case_insensitive = "ILIKE" in (cursor.symbol, cursor.following.symbol)
     negated, position = _take_range_words(cursor)
+    if cursor.symbol in _QUANTIFIERS:
+        return _like_by_symbol(cursor, left, f"{'!' * negated}~~{'*' * case_insensitive}", position)
     pattern = parse_expression(cursor, powers.RANGE)
     escape = parse_expression(cursor, powers.RANGE) if cursor.accept("ESCAPE") else None
     return ast.Like(left, pattern, escape, case_insensitive, negated, position)

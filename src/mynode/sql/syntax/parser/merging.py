@@ -35,12 +35,17 @@ def parse_merge(cursor: Cursor, common_tables: tuple[ast.CommonTable, ...] = ())
     table = parse_changed_table(cursor)
     cursor.expect("USING")
     sources = parse_sources(cursor)
+    match sources:
+        case [ast.DerivedTable(query, alias, columns)]:  # As a part of WITH, a volatile query runs only once.
+            name = ast.TableName(None, "*SOURCE*", position)
+            common_tables += (ast.CommonTable(name.name, (), query, None, position),)
+            sources = (ast.NamedTable(name, alias, columns, position),)
     cursor.expect("ON")
-    merging = _Merging(table, sources, parse_expression(cursor), common_tables)
+    merging = _Merging(table, sources, parse_expression(cursor))
     merging.parse_when(cursor)
     while cursor.symbol == "WHEN":
         merging.parse_when(cursor)
-    return ast.Merge(table, tuple(merging.changes) or (merging.nothing(),), position)
+    return ast.Merge(table, tuple(merging.changes) or (merging.nothing(),), position, common_tables)
 
 
 class _Merging:
@@ -49,20 +54,18 @@ class _Merging:
     `_earlier` has the conditions of the clauses so far, by whether they are about matched rows. None: no condition.
     """
 
-    __slots__ = ("_common", "_earlier", "_on", "_sources", "_table", "changes")
+    __slots__ = ("_earlier", "_on", "_sources", "_table", "changes")
 
     def __init__(
         self,
         table: ast.NamedTable,
         sources: tuple[ast.TableReference, ...],
         condition: ast.Expression,
-        common_tables: tuple[ast.CommonTable, ...],
     ) -> None:
         self.changes: list[ast.Change] = []
         self._table = table
         self._sources = sources
         self._on = condition
-        self._common = common_tables
         self._earlier: dict[bool, list[ast.Expression | None]] = {True: [], False: []}
 
     def parse_when(self, cursor: Cursor) -> None:
@@ -92,15 +95,15 @@ class _Merging:
         """A change of no row, so that the names in a MERGE that only has DO NOTHING are checked, too."""
         position = self._table.position
         never = ast.BooleanLiteral(False, position)
-        return ast.Delete(self._table, self._sources, _all([self._on, never], position), (), self._common, position)
+        return ast.Delete(self._table, self._sources, _all([self._on, never], position), (), (), position)
 
     def _parse_matched(self, cursor: Cursor, where: ast.Expression) -> ast.Change:
         """`UPDATE SET column = value, ...` or `DELETE`."""
         position = cursor.token.position
         if cursor.accept("DELETE"):
-            return ast.Delete(self._table, self._sources, where, (), self._common, position)
+            return ast.Delete(self._table, self._sources, where, (), (), position)
         cursor.expect("UPDATE")
-        return ast.Update(self._table, parse_set(cursor), self._sources, where, (), self._common, position)
+        return ast.Update(self._table, parse_set(cursor), self._sources, where, (), (), position)
 
     def _parse_insert(self, cursor: Cursor, tests: list[ast.Expression]) -> ast.Insert:
         """`INSERT [(columns)] [OVERRIDING ...] {VALUES (...) | DEFAULT VALUES}`."""
@@ -122,7 +125,7 @@ class _Merging:
         items = tuple(ast.SelectExpression(value, None, value.position) for value in values)
         rows = ast.Select(items, self._sources, _all([is_missing, *tests], position), (), None, False, position)
         target = ast.NamedTable(self._table.table, None, (), self._table.position)
-        return ast.Insert(target, columns, overriding, _query(rows), None, (), self._common, position)
+        return ast.Insert(target, columns, overriding, _query(rows), None, (), (), position)
 
 
 def _without_defaults(

@@ -17,11 +17,11 @@ _TRIGGER: Final = (
 )
 
 REFUSED: Final = {
-    "CREATE FUNCTION": ("functions of one's own are", _FUNCTION),
+    "CREATE FUNCTION": ("user-defined functions are", _FUNCTION),
     "CREATE PROCEDURE": ("procedures are", _PROGRAM),
-    "CREATE AGGREGATE": ("aggregates of one's own are", "Use array_agg, and compute the result from the array."),
-    "CREATE OPERATOR": ("operators of one's own are", _FUNCTION),
-    "CREATE CAST": ("casts of one's own are", _FUNCTION),
+    "CREATE AGGREGATE": ("user-defined aggregates are", "Use array_agg, and compute the result from the array."),
+    "CREATE OPERATOR": ("user-defined operators are", _FUNCTION),
+    "CREATE CAST": ("user-defined casts are", _FUNCTION),
     "CREATE TRIGGER": ("triggers are", _TRIGGER),
     "CREATE EVENT": ("triggers are", _TRIGGER),
     "CREATE RULE": ("rules are", "Use a view for queries, and change the tables below it."),

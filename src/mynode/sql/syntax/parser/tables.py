@@ -276,7 +276,8 @@ def parse_column_definition(
     """`name type [constraint ...]`. Adds PRIMARY KEY, UNIQUE, CHECK and REFERENCES to the table's `constraints`."""
     name = cursor.name("a column name")
     column = _Column(ast.Identifier(name.value, name.position), f'for column "{name.value}" of table "{table.name}"')
-    type_name = parse_type(cursor)
+    is_search = cursor.token.value == "tsvector"  # CREATE TABLE makes it a TEXT; other statements refuse it.
+    type_name = ast.TypeName("tsvector", (), cursor.advance().position) if is_search else parse_type(cursor)
     while _parse_column_constraint(cursor, column, constraints):
         if column.nullable and (column.not_null or column.identity):
             raise _conflict("conflicting NULL/NOT NULL declarations", column)

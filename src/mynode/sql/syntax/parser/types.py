@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_cascade, parse_table, parse_tables, parse_type
+from mynode.sql.syntax.parser.names import parse_cascade, parse_column, parse_table, parse_tables, parse_type
 from mynode.sql.syntax.parser.roles import at_owner, parse_role
-from mynode.sql.syntax.parser.tables import parse_stored_expression
+from mynode.sql.syntax.parser.tables import parse_stored_expression, parse_table_constraint
 from mynode.sql.syntax.tokens import STRING
 
 
@@ -28,8 +28,8 @@ def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum:
     return ast.CreateEnum(name, tuple(labels), position)
 
 
-def parse_alter_type(cursor: Cursor, position: int) -> ast.AddLabel | ast.Maintain:
-    """`TYPE name ADD VALUE ...` or `{TYPE | DOMAIN} name OWNER TO role` after ALTER. Types have no owners here."""
+def parse_alter_type(cursor: Cursor, position: int) -> ast.AlterType | ast.Maintain:
+    """`{TYPE | DOMAIN} name {action | OWNER TO role}` after ALTER. Types have no owners here."""
     kind = cursor.advance().value
     name = parse_table(cursor)
     if at_owner(cursor):
@@ -37,16 +37,49 @@ def parse_alter_type(cursor: Cursor, position: int) -> ast.AddLabel | ast.Mainta
         cursor.advance()
         parse_role(cursor)
         return ast.Maintain(f"ALTER {kind.upper()}", (), position)
-    if kind != "type" or cursor.symbol != "ADD" or cursor.following.value != "value":
-        raise cursor.unsupported(f"ALTER {kind.upper()}, but for ADD VALUE and OWNER TO, is")
+    action: ast.TypeAlteration
+    if cursor.symbol == "RENAME" and cursor.following.symbol == "TO":
+        cursor.accept_words("RENAME", "TO")
+        action = ast.RenameTable(parse_column(cursor), position)
+    else:
+        action = _parse_label_change(cursor) if kind == "type" else _parse_domain_change(cursor, position)
+    return ast.AlterType(kind, name, action, position)
+
+
+def _parse_domain_change(cursor: Cursor, position: int) -> ast.TypeAlteration:
+    """`{SET | DROP} {DEFAULT ... | NOT NULL}`, `ADD [CONSTRAINT name] CHECK (...)` or `DROP CONSTRAINT ...`."""
+    value, is_set = ast.Identifier("value", position), cursor.symbol == "SET"
+    if cursor.accept("ADD"):
+        check = parse_table_constraint(cursor)
+        if isinstance(check, ast.Check):
+            return check
+    elif cursor.accept("SET") or cursor.accept("DROP"):
+        if cursor.accept("DEFAULT"):
+            return ast.SetDefault(value, parse_stored_expression(cursor) if is_set else None, position)
+        if cursor.accept_words("NOT", "NULL"):
+            return ast.SetNotNull(value, is_set, position)
+        if not is_set and cursor.accept("CONSTRAINT"):
+            if_exists = cursor.accept_words("IF", "EXISTS")
+            return ast.DropConstraint(parse_column(cursor), if_exists, parse_cascade(cursor), position)
+    raise cursor.unsupported("this form of ALTER DOMAIN is")
+
+
+def _parse_label_change(cursor: Cursor) -> ast.AddLabel | ast.RenameLabel:
+    """`ADD VALUE ...` or `RENAME VALUE ...`."""
+    if cursor.symbol not in ("ADD", "RENAME") or cursor.following.value != "value":
+        raise cursor.unsupported("this form of ALTER TYPE is")
+    word = cursor.advance().symbol
     cursor.advance()
-    cursor.advance()
+    if word == "RENAME":
+        old = cursor.expect(STRING).value
+        cursor.expect("TO")
+        return ast.RenameLabel(old, cursor.expect(STRING).value)
     if_not_exists = cursor.accept_words("IF", "NOT", "EXISTS")
     label, neighbour, is_before = cursor.expect(STRING).value, None, cursor.token.value == "before"
     if is_before or cursor.token.value == "after":
         cursor.advance()
         neighbour = cursor.expect(STRING).value
-    return ast.AddLabel(name, label, if_not_exists, neighbour, is_before, position)
+    return ast.AddLabel(label, if_not_exists, neighbour, is_before)
 
 
 def parse_create_domain(cursor: Cursor, position: int) -> ast.CreateDomain:
@@ -76,5 +109,4 @@ def parse_drop_type(cursor: Cursor, position: int) -> ast.DropType:
     kind = cursor.advance().value
     if_exists = cursor.accept_words("IF", "EXISTS")
     names = parse_tables(cursor)
-    parse_cascade(cursor)
-    return ast.DropType(kind, names, if_exists, position)
+    return ast.DropType(kind, names, if_exists, parse_cascade(cursor), position)

@@ -1,0 +1,23 @@
+"""Syntax trees for the actions of ALTER TYPE and ALTER DOMAIN that ALTER TABLE does not have."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class AddLabel:
+    """`ADD VALUE [IF NOT EXISTS] label [BEFORE | AFTER neighbour]`."""
+
+    label: str
+    if_not_exists: bool
+    neighbour: str | None
+    is_before: bool
+
+
+@dataclass(frozen=True, slots=True)
+class RenameLabel:
+    """`RENAME VALUE old TO new`."""
+
+    old: str
+    new: str

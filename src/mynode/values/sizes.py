@@ -1,0 +1,36 @@
+"""Estimates how much memory rows take."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from decimal import Decimal
+from typing import Any, Final
+
+from mynode.values.documents import Json, Jsonb
+from mynode.values.records import Record
+from mynode.values.types import Row
+
+_SAMPLED: Final = 16
+_ROW_BYTES: Final = 72
+_VALUE_BYTES: Final = 40
+_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record, tuple))
+
+
+def estimated_bytes(rows: Sequence[Row]) -> int:
+    """The approximate size of the rows in memory, estimated from every sixteenth row."""
+    if not rows:
+        return 0
+    sample = rows[::_SAMPLED]
+    more = sum([value_bytes(value) for row in sample for value in row if type(value) in _OF_ANY_SIZE])
+    return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more * len(rows) // len(sample)
+
+
+def value_bytes(value: Any) -> int:
+    """The size of a value. That of an array is estimated from two of its elements."""
+    if isinstance(value, Record):
+        return estimated_bytes((value.values,))
+    if isinstance(value, tuple) and value:
+        ends = (value[0], value[-1])[: len(value)]
+        return len(value) * (8 + sum(map(value_bytes, ends)) // len(ends))
+    size: int = value.__sizeof__()
+    return size

@@ -1,0 +1,91 @@
+"""Plans read few rows where PostgreSQL's do, and kept rows are neither stale nor unbounded."""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime
+from random import Random
+
+import pytest
+
+from mynode.base.errors import QueryMemoryError
+from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.records import ROW_DECODER
+from mynode.sql.execution import context
+from tests.support.sql_database import SqlDatabase
+
+ROWS = 1_000
+
+
+@pytest.fixture
+def database() -> SqlDatabase:
+    made = SqlDatabase()
+    made.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)")
+    made.execute(f"INSERT INTO t SELECT n, n FROM generate_series(1, {ROWS}) AS n")
+    return made
+
+
+def test_indexes_are_used(database: SqlDatabase) -> None:
+    for source, rows, scans in (
+        ("t, generate_series(1, t.v) WHERE id = 5", 5, 0),
+        ("(TABLE t UNION ALL TABLE t) AS u WHERE id = 5", 2, 0),
+        ("t WHERE id = ANY (ARRAY(SELECT v FROM t WHERE id = 5))", 1, 0),
+        ("t JOIN t AS u ON u.id = ANY (ARRAY[t.v, t.v, t.v + 1, NULL])", 2 * ROWS - 1, 1),
+        ("t LEFT JOIN t AS u ON u.id BETWEEN t.v + 1 AND t.v + 2", 2 * ROWS - 2, 1),
+    ):
+        assert database.rows(f"SELECT count(*) FROM {source}") == [(rows,)], source
+        assert len(re.findall("Seq Scan", str(database.rows(f"EXPLAIN SELECT * FROM {source}")))) == scans, source
+
+
+def test_each_view_has_its_own_decoded_rows(database: SqlDatabase) -> None:
+    expected = [(number, number) for number in range(1, ROWS + 1)]
+    for _ in range(3):
+        assert database.rows("TABLE t") == expected
+    assert _kept_leaves(database) > 5
+    older = Transaction(database.view)
+    database.execute("UPDATE t SET v = 0 WHERE v = 700")
+    database.execute("DELETE FROM t WHERE v = 800")
+    changed = [(key, 0 if key == 700 else value) for key, value in expected if key != 800]
+    for _ in range(3):
+        assert database.rows("TABLE t") == changed
+        assert database.rows("SELECT * FROM t WHERE id > 9 ORDER BY id DESC") == changed[:8:-1]
+        assert database.run(older, "TABLE t").rows == expected
+    assert not database.commit(older)
+
+
+def test_a_full_cache_makes_room_slowly(database: SqlDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+    decoder = type(ROW_DECODER)(ROW_DECODER.decode, lambda _: 1)
+    decoder.limit_bytes = 3
+    monkeypatch.setattr("mynode.sql.execution.scan.ROW_DECODER", decoder)
+    for _ in range(5):
+        database.rows("TABLE t")
+    assert 2 <= _kept_leaves(database) == decoder.kept_bytes <= 3
+
+
+def _kept_leaves(database: SqlDatabase) -> int:
+    return sum(isinstance(leaf.decoded, tuple) for leaf, _, _ in database.view.tree.leaves(b"", None))
+
+
+def test_arrays_count_as_memory(database: SqlDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(context, "MAX_QUERY_BYTES", 1_000_000)
+    with pytest.raises(QueryMemoryError):
+        database.rows("SELECT DISTINCT array_fill(v, ARRAY[200]) FROM t")
+
+
+def test_large_documents_and_arrays_come_in_small_batches(database: SqlDatabase) -> None:
+    for value in ("to_jsonb(repeat('x', 200000))", "ARRAY[repeat('x', 200000)]"):
+        transaction, engine = Transaction(database.view), database.engine
+        prepared = engine.prepare(engine.parse(f"SELECT {value} FROM t LIMIT 4"), transaction, ())
+        batches = prepared.run(context.ExecutionContext(transaction, (), datetime.min, Random(0)))
+        assert list(map(len, batches)) == [1, 1, 1, 1]
+
+
+def test_values_cannot_grow_by_sharing_their_parts(database: SqlDatabase) -> None:
+    for sql in (
+        "SELECT array_fill(to_jsonb(repeat('x', 100000)), ARRAY[100])",
+        "SELECT array_fill(ROW(repeat('x', 100000)), ARRAY[100])",
+        "SELECT ROW(r, r) AS r FROM (" * 13 + "SELECT 1 AS r" + ") AS t" * 13,
+    ):
+        with pytest.raises(ProgramLimitExceededError):
+            database.rows(sql)
