@@ -18,6 +18,7 @@ from mynode.base.sql_errors import (
 from mynode.postgres import binary, replies
 from mynode.postgres.replies import WireColumn
 from mynode.session.api import ColumnInfo, TypeNames
+from mynode.values.inet import Inet
 from mynode.values.reals import shortest
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import (
@@ -26,6 +27,7 @@ from mynode.values.types import (
     CHAR_BYTE,
     DATE,
     FLOAT,
+    INET,
     INTEGERS,
     INTERVAL,
     JSON,
@@ -74,6 +76,21 @@ def _decode_uuid(data: bytes) -> uuid.UUID:
     return uuid.UUID(bytes=binary.of_size(data, 16))
 
 
+_FAMILIES: Final = {4: 2, 16: 3}
+"""PostgreSQL's numbers for IPv4 and IPv6, by the size of an address."""
+
+
+def _encode_inet(value: Inet) -> bytes:
+    return bytes((_FAMILIES[value.size], value.bits, 0, value.size)) + value.address
+
+
+def _decode_inet(data: bytes) -> Inet:
+    size = len(data) - 4
+    if size not in _FAMILIES or (data[0], data[3]) != (_FAMILIES[size], size) or data[1] > 8 * size:
+        raise InvalidBinaryRepresentationError('invalid external "inet" value')
+    return Inet.of(data[4:], data[1])
+
+
 _VERSION: Final = b"\x01"
 
 
@@ -101,6 +118,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
     TIMETZ: _Binary(binary.encode_timetz, binary.decode_timetz),
     INTERVAL: _Binary(binary.encode_interval, binary.decode_interval),
     UUID: _Binary(lambda value: value.bytes, _decode_uuid),
+    INET: _Binary(_encode_inet, _decode_inet),
     JSON: _Binary(lambda value: value.text.encode(), _decode_text),
     JSONB: _Binary(lambda value: _VERSION + value.text.encode(), _decode_versioned),
     JSONPATH: _Binary(lambda value: _VERSION + value.encode(), _decode_versioned),

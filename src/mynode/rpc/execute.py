@@ -23,6 +23,7 @@ from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimite
 from mynode.rpc.session_codec import MAX_NUMBER, SESSION_ID_BYTES
 from mynode.session.api import Completion, Row, StatementRequest, TransactionStatus, Value
 from mynode.values.documents import Json
+from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
 from mynode.values.records import Record
 from mynode.values.text import format_text
@@ -171,7 +172,7 @@ def _encode_value(value: Value) -> bytes:
             return delimited(_TEXT_FIELD, value.encode())
         case bytes():
             return delimited(_BLOB_FIELD, value)
-        case Decimal() | date() | time() | Interval() | UUID() | Json() | ObjectId() | Record() | tuple():
+        case Decimal() | date() | time() | Interval() | UUID() | Inet() | Json() | ObjectId() | Record() | tuple():
             return delimited(_TEXT_FIELD, format_text(value).encode())
         case _:
             assert_never(value)

@@ -40,7 +40,7 @@ from functools import lru_cache, partial
 from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.invariant import invariant
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError
 from mynode.values.arrays import change_elements
 from mynode.values.datetimes import (
@@ -53,6 +53,7 @@ from mynode.values.datetimes import (
     without_zone,
 )
 from mynode.values.documents import Json, Jsonb
+from mynode.values.inet import Inet
 from mynode.values.intervals import interval_of
 from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
@@ -69,6 +70,7 @@ from mynode.values.types import (
     CHAR_BYTE,
     DATE,
     FLOAT,
+    INET,
     INTEGER,
     INTEGERS,
     INTERVAL,
@@ -202,8 +204,7 @@ _TO_TEXTS: Final[dict[SqlType, Converter]] = {
 
 
 def _needs_catalog(value: Value) -> Value:
-    invariant(False, f"{value!r} can be looked up by a statement only")
-    return None
+    unreachable(f"{value!r} can be looked up by a statement only")
 
 
 _NOT_TEXTS: Final = (*(type_ for type_ in STORED_TYPES if type_ not in TEXTS), *ARRAYS, *VECTORS)
@@ -307,7 +308,12 @@ _CASTS: Final = (
         if source is not target
     ),
     *(
-        Cast(source, target, CastLevel.ASSIGNMENT, _TO_TEXTS.get(target, format_text))
+        Cast(
+            source,
+            target,
+            CastLevel.ASSIGNMENT,
+            _TO_TEXTS.get(target, Inet.with_prefix if source is INET else format_text),
+        )
         for source in (*_NOT_TEXTS, RECORD)
         for target in TEXTS
     ),

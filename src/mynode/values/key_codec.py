@@ -24,6 +24,7 @@ of an encoding is a tag:
 | 0x80 | TIMETZ    | microseconds since midnight in UTC + 2**63, 8 bytes; seconds west + 2**31, 4 bytes |
 | 0x88 | INTERVAL  | days + 2**31, 4 bytes; microseconds of the day, 8 bytes. A month has 30 days.  |
 | 0x90 | JSONB     | the bytes of `documents.Jsonb.order`                                           |
+| 0x98 | INET      | 4 or 16, 1 byte; the network; the length of the prefix, 1 byte; the address    |
 | 0xF0 | NULL      | nothing (last in an ascending order)                                           |
 
 The classes of NUMERIC are 1 -Infinity, 2 negative, 3 zero, 4 positive, 5 Infinity, 6 NaN. A number is written as
@@ -55,7 +56,7 @@ from decimal import Decimal
 from struct import Struct
 from typing import Final, TypeAlias
 
-from mynode.base.invariant import invariant
+from mynode.base.invariant import unreachable
 from mynode.values.datetimes import (
     MICROSECOND,
     SECOND,
@@ -67,6 +68,7 @@ from mynode.values.datetimes import (
     with_offset,
 )
 from mynode.values.documents import Jsonb
+from mynode.values.inet import Inet
 from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
 from mynode.values.numeric_keys import INVERTED, decode_numeric, encode_numeric
 from mynode.values.types import Row, Value
@@ -87,6 +89,7 @@ TIME_TAG: Final = 0x78
 TIMETZ_TAG: Final = 0x80
 INTERVAL_TAG: Final = 0x88
 JSONB_TAG: Final = 0x90
+INET_TAG: Final = 0x98
 NULL_TAG: Final = 0xF0
 
 INTEGER_OFFSET: Final = 2**63
@@ -155,12 +158,13 @@ def encode_value(value: Value) -> bytes:
             return _TAGGED_INTERVAL.pack(INTERVAL_TAG, value.days + _OFFSET_32, of_day)
         case uuid.UUID():
             return _UUID + value.bytes
+        case Inet(size, network, bits, address):
+            return bytes((INET_TAG, size, *network, bits, *address))
         case Jsonb():
             return _JSONB + value.order
         case tuple():
             return _ARRAY + b"".join(map(encode_value, value)) + bytes((_ARRAY_END,))
-    invariant(False, f"{type(value).__name__} cannot be a key")
-    return b""
+    unreachable(f"{type(value).__name__} cannot be a key")
 
 
 def encode_key(values: Iterable[Value]) -> bytes:
@@ -258,6 +262,12 @@ def _decode_interval(key: bytes, start: int) -> tuple[Value, int]:
     return Interval(0, days - _OFFSET_32, microseconds), start + _TWO_PARTS_END
 
 
+def _decode_inet(key: bytes, start: int) -> tuple[Value, int]:
+    size = key[start + 1]
+    address = start + 3 + size
+    return Inet.of(key[address : address + size], key[address - 1]), address + size
+
+
 def _decode_array(key: bytes, start: int) -> tuple[Value, int]:
     found: list[Value] = []
     start += 1
@@ -285,14 +295,14 @@ _DECODERS: Final[dict[int, _Decoder]] = {
     TIME_TAG: _decode_time,
     TIMETZ_TAG: _decode_zoned_time,
     INTERVAL_TAG: _decode_interval,
+    INET_TAG: _decode_inet,
     NULL_TAG: lambda _, start: (None, start + 1),
 }
-"""By the tag: the value that begins at a place of the key, and the place behind it."""
+"""For each tag, a function that returns the value at an offset in the key, and the offset after it."""
 
 
 def _decode_value(key: bytes, start: int) -> tuple[Value, int]:
     decode = _DECODERS.get(key[start])
     if decode is None:
-        invariant(False, f"no value has the key tag {key[start]:#04x}")
-        return None, start
+        unreachable(f"no value has the key tag {key[start]:#04x}")
     return decode(key, start)

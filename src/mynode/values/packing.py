@@ -14,6 +14,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 8    | INTERVAL    | months and days, 4 bytes each, microseconds, 8 bytes; big-endian, signed    |
 | 9    | JSON        | its text in UTF-8                                                           |
 | 10   | JSONB       | its canonical text in UTF-8                                                 |
+| 11   | INET        | the length of the prefix, 1 byte; the address, 4 or 16 bytes                |
 
 An array is an array of msgpack. A `regclass` or a similar value becomes its name, and a row value its text. No
 row on disk contains one.
@@ -47,6 +48,7 @@ from mynode.values.datetimes import (
     with_offset,
 )
 from mynode.values.documents import Json, Jsonb
+from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
 from mynode.values.numeric import INFINITY, MAX_SCALE, MAX_WHOLE_DIGITS, NAN, NEGATIVE_INFINITY, checked, format_numeric
 from mynode.values.records import Record
@@ -63,8 +65,9 @@ TIMETZ_CODE: Final = 7
 INTERVAL_CODE: Final = 8
 JSON_CODE: Final = 9
 JSONB_CODE: Final = 10
+INET_CODE: Final = 11
 
-EXTENSION_TYPES: Final = frozenset((Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID))
+EXTENSION_TYPES: Final = frozenset((Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet))
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
 _UUID_BYTES: Final = 16
@@ -109,6 +112,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(UUID_CODE, value.bytes)
         case Json():
             return msgpack.ExtType(JSONB_CODE if isinstance(value, Jsonb) else JSON_CODE, value.text.encode())
+        case Inet():
+            return msgpack.ExtType(INET_CODE, bytes((value.bits,)) + value.address)
         case ObjectId():
             return value.name
         case Record():
@@ -140,6 +145,8 @@ def unpack_value(code: int, data: bytes) -> Value:
     """The inverse of `pack_value`, which is msgpack's `ext_hook`."""
     if code in (JSON_CODE, JSONB_CODE):
         return (Jsonb if code == JSONB_CODE else Json)(data.decode())
+    if code == INET_CODE and data:
+        return Inet.of(data[1:], data[0])
     try:
         if code == NUMERIC_CODE and data in _SPECIAL_NUMERICS:
             return _SPECIAL_NUMERICS[data]

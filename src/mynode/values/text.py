@@ -11,7 +11,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Final
 
-from mynode.base.invariant import invariant
+from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -25,6 +25,7 @@ from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.datetime_texts import parse_date, parse_time, parse_timestamp, parse_timestamptz, parse_timetz
 from mynode.values.datetimes import format_datetime, format_time
 from mynode.values.documents import Json, Jsonb
+from mynode.values.inet import Inet, parse_inet
 from mynode.values.interval_texts import format_interval, parse_interval
 from mynode.values.intervals import Interval
 from mynode.values.json_paths import parse_path
@@ -40,6 +41,7 @@ from mynode.values.types import (
     CHAR_BYTE,
     DATE,
     FLOAT,
+    INET,
     INTEGER,
     INTERVAL,
     JSON,
@@ -146,7 +148,7 @@ def format_text(value: Value) -> str:
     match value:
         case bool():
             return "true" if value else "false"
-        case int() | Json() | ObjectId():
+        case int() | Inet() | Json() | ObjectId():
             return str(value)
         case float():
             return format_float(value)
@@ -168,8 +170,7 @@ def format_text(value: Value) -> str:
             return format_record(value, format_text)
         case tuple():
             return format_array(value, format_text)
-    invariant(False, f"no text form of {type(value).__name__}")
-    return ""
+    unreachable(f"no text form of {type(value).__name__}")
 
 
 def format_float(value: float) -> str:
@@ -281,6 +282,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     TIMETZ: parse_timetz,
     INTERVAL: parse_interval,
     UUID: _parse_uuid,
+    INET: parse_inet,
     JSON: Json.parse,
     JSONB: Jsonb.parse,
     JSONPATH: parse_path,

@@ -20,6 +20,7 @@
 | TIMETZ      | ZonedTime                 | time with time zone                  | TIME WITH TIME ZONE                 |
 | INTERVAL    | Interval                  | interval                             | INTERVAL DAY TO SECOND(p) and so on |
 | UUID        | uuid.UUID                 | uuid                                 |                                     |
+| INET        | Inet                      | inet                                 |                                     |
 | OID         | int, 32 bits, no sign     | oid                                  |                                     |
 | NAME        | str, at most 63 bytes     | name                                 |                                     |
 | JSON        | documents.Json            | json                                 |                                     |
@@ -60,6 +61,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
+from mynode.values.inet import Inet
 from mynode.values.intervals import FIELDS, FULL_PRECISION, Interval
 from mynode.values.records import Record
 
@@ -92,6 +94,7 @@ Value: TypeAlias = (
     | time
     | Interval
     | uuid.UUID
+    | Inet
     | Json
     | ObjectId
     | Record
@@ -127,6 +130,7 @@ class Category(Enum):
     INTERVAL = "T"
     ARRAY = "A"
     ENUM = "E"
+    NETWORK = "I"
     OTHER = "U"
     UNKNOWN = "X"
 
@@ -208,6 +212,7 @@ TIME: Final = SqlType("time without time zone", 1083, 1183, 8, Category.TIME)
 TIMETZ: Final = SqlType("time with time zone", 1266, 1270, 12, Category.TIME)
 INTERVAL: Final = SqlType("interval", 1186, 1187, 16, Category.INTERVAL, preferred=True)
 UUID: Final = SqlType("uuid", 2950, 2951, 16)
+INET: Final = SqlType("inet", 869, 1041, -1, Category.NETWORK, preferred=True)
 JSON: Final = SqlType("json", 114, 199)
 JSONB: Final = SqlType("jsonb", 3802, 3807)
 JSONPATH: Final = SqlType("jsonpath", 4072, 4073)
@@ -248,6 +253,7 @@ INTEGERS: Final = (SMALLINT, INTEGER, BIGINT)
 STORED_TYPES: Final = (
     *(BOOLEAN, *INTEGERS, NUMERIC, REAL, FLOAT, TEXT, VARCHAR, BPCHAR),
     *(BYTEA, DATE, TIMESTAMP, TIMESTAMPTZ, TIME, TIMETZ, INTERVAL, UUID, OID, NAME, CHAR_BYTE, JSON, JSONB, JSONPATH),
+    INET,
 )
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
 COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in (JSON, JSONPATH))
@@ -318,6 +324,7 @@ _NAMES: Final = {
     INTERVAL: ("INTERVAL",),
     UUID: ("UUID",),
     OID: ("OID",),
+    INET: ("INET",),
     JSON: ("JSON",),
     JSONB: ("JSONB",),
     JSONPATH: ("JSONPATH",),
@@ -509,6 +516,7 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     ZonedTime: TIMETZ,
     Interval: INTERVAL,
     uuid.UUID: UUID,
+    Inet: INET,
     Json: JSON,
     Jsonb: JSONB,
 }

@@ -12,11 +12,6 @@ from sqlalchemy.testing.requirements import SuiteRequirements
 
 MISSING: Final = {
     "materialized views": "materialized_views",
-    "generated columns": "computed_columns",
-    "TIME": "time time_microseconds time_timezone",
-    "INTERVAL": "datetime_interval",
-    "indexes on expressions": "indexes_with_expressions reflect_indexes_with_expressions",
-    "INCLUDE in indexes": "index_reflects_included_columns",
 }
 """The names of requirements by the feature that they stand for."""
 
@@ -45,7 +40,9 @@ precision_numerics_retains_significant_digits reflect_table_options reflect_tabl
 regexp_match regexp_replace repeated_column_foreign_keys savepoints schema_create_delete schemas server_defaults
 skip_autocommit_rollback supports_bitwise_and supports_bitwise_not supports_bitwise_or supports_bitwise_shift
 supports_bitwise_xor supports_distinct_on table_ddl_if_exists table_value_constructor temp_table_names tuple_in
-tuple_in_w_empty
+tuple_in_w_empty computed_columns computed_columns_stored computed_columns_default_persisted
+computed_columns_reflect_persisted time_timezone datetime_interval indexes_with_expressions
+reflect_indexes_with_expressions index_reflects_included_columns window_functions
 unicode_ddl unique_constraints_reflect_as_index update_from uuid_data_type view_column_reflection view_reflection views
 """
 """Requirements that are closed unless a dialect opens them."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 
 from mynode.base.errors import MyNodeError
-from mynode.base.invariant import invariant
+from mynode.base.invariant import invariant, unreachable
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.console.lessons.consensus import prepare
 from mynode.console.lessons.stage import Stage
@@ -89,7 +89,7 @@ async def write_skew(stage: Stage) -> None:
         except SerializationFailureError:
             pass
         else:
-            invariant(False, "the second transaction is refused")
+            unreachable("the second transaction is refused")
     stage.step(
         "One doctor stays",
         "The program runs the transaction again, sees that one doctor is left, and keeps Grace on call. With the "

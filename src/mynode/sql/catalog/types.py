@@ -25,6 +25,7 @@ oidvector 30 r i p oidvectorin 54 oidvectorout 55 oidvectorrecv 2420 oidvectorse
 json 114 r i x json_in 321 json_out 322 json_recv 323 json_send 324
 float4 700 v i p float4in 200 float4out 201 float4recv 2424 float4send 2425
 float8 701 v d p float8in 214 float8out 215 float8recv 2426 float8send 2427
+inet 869 r i m inet_in 910 inet_out 911 inet_recv 2496 inet_send 2497
 bpchar 1042 r i x bpcharin 1044 bpcharout 1045 bpcharrecv 2430 bpcharsend 2431
 varchar 1043 r i x varcharin 1046 varcharout 1047 varcharrecv 2432 varcharsend 2433
 date 1082 v i p date_in 1084 date_out 1085 date_recv 2468 date_send 2469
@@ -41,6 +42,7 @@ regclass 2205 v i p regclassin 2218 regclassout 2219 regclassrecv 2452 regclasss
 regtype 2206 v i p regtypein 2220 regtypeout 2221 regtyperecv 2454 regtypesend 2455
 uuid 2950 r c p uuid_in 2952 uuid_out 2953 uuid_recv 2961 uuid_send 2962
 jsonb 3802 r i x jsonb_in 3806 jsonb_out 3804 jsonb_recv 3805 jsonb_send 3803
+jsonpath 4072 r i x jsonpath_in 4001 jsonpath_out 4003 jsonpath_recv 4002 jsonpath_send 4004
 regnamespace 4089 v i p regnamespacein 4084 regnamespaceout 4085 regnamespacerecv 4087 regnamespacesend 4088
 regrole 4096 v i p regrolein 4098 regroleout 4092 regrolerecv 4094 regrolesend 4095
 """

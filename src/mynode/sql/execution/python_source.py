@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import Any, Final, assert_never
 
-from mynode.base.invariant import invariant
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COMPILED_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
@@ -217,8 +217,7 @@ class PythonSource:
             case Coalesce():
                 return self._coalesce(expression)
             case AggregateCall() | WindowCall():
-                invariant(False, "the planner replaces aggregates and window functions by columns")
-                return _Code("None", nullable=True)
+                unreachable("the planner replaces aggregates and window functions by columns")
         assert_never(expression)
 
     def _constant(self, value: Value) -> _Code:

@@ -43,6 +43,7 @@ from mynode.sql.functions.dates import DATES
 from mynode.sql.functions.encodings import ENCODINGS
 from mynode.sql.functions.formatting import FORMATTING
 from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.inet import INET_FUNCTIONS
 from mynode.sql.functions.interval_templates import INTERVAL_TEMPLATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES, INTERVALS
 from mynode.sql.functions.json_changes import JSON_CHANGES
@@ -99,6 +100,7 @@ FUNCTIONS: Final = (
     *MATHEMATICS,
     *TRIGONOMETRY,
     *BITS,
+    *INET_FUNCTIONS,
     *DATES,
     *DATE_ARITHMETIC,
     *INTERVALS,
