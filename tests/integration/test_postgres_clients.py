@@ -12,6 +12,7 @@ from contextlib import suppress
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from functools import partial
+from ipaddress import ip_interface
 from pathlib import Path
 from random import Random
 from typing import TypeVar
@@ -363,6 +364,42 @@ async def test_asyncpg_gets_the_types_that_it_was_told(url: str) -> None:
 
     found, mixed = (2, 1_000_000, 2**40, 1_000_000, Decimal(2**40)), (2, 7, pytest.approx(0.2), 2**40 + 1, 1_000_000)
     assert await in_thread(lambda: asyncio.run(work())) == (found, mixed)
+
+
+async def test_asyncpg_prepares_again_when_a_column_changes_its_type(url: str) -> None:
+    async def work() -> list[object]:
+        connection = await asyncpg.connect(url)
+        found = []
+        for change in ("CREATE TABLE t (a INTEGER)", "ALTER TABLE t ALTER a TYPE REAL"):
+            await connection.execute(change)
+            found.append(await connection.fetchval("INSERT INTO t VALUES (1) RETURNING a"))
+            found.append(await connection.fetchval("SELECT sum(a) FROM t"))
+        await connection.close()
+        return found
+
+    assert await in_thread(lambda: asyncio.run(work())) == [1, 1, 1.0, 2.0]
+
+
+async def test_a_pool_keeps_the_settings_of_the_start_up(url: str) -> None:
+    async def work() -> list[object]:
+        async with asyncpg.create_pool(url, min_size=1, server_settings={"search_path": "shop,public"}) as pool:
+            await pool.execute("CREATE SCHEMA shop; SET search_path = public")
+            return list(await pool.fetchrow("SELECT current_schemas(false), $1::INET", ip_interface("fe80::1/64")))
+
+    assert await in_thread(lambda: asyncio.run(work())) == [["shop", "public"], ip_interface("fe80::1/64")]
+
+
+async def test_migrations_of_different_databases_do_not_conflict(url: str) -> None:
+    def work() -> object:
+        with psycopg.connect(url, autocommit=True) as first:
+            first.execute("CREATE DATABASE other")
+            with psycopg.connect(url, dbname="other") as other:
+                other.execute("CREATE TABLE t (a SERIAL PRIMARY KEY)")
+                first.execute("CREATE TABLE t (a SERIAL PRIMARY KEY)")
+                other.commit()
+                return other.execute("INSERT INTO t DEFAULT VALUES RETURNING a").fetchone()
+
+    assert await in_thread(work) == (1,)
 
 
 async def test_asyncpg_learns_about_arrays(url: str) -> None:

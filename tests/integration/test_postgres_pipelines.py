@@ -377,3 +377,23 @@ async def test_whatever_a_client_sends_it_can_follow_the_answers(server: Postgre
         assert sum(word in ("ZI", "ZT", "ZE") for word in found) == len(series) + 2, series
         for word, following in pairwise(found):
             assert following[0] == "Z" or not re.fullmatch(r"\d[0-9A-Z]{4}", word), (found, series)
+
+
+async def test_an_implicit_transaction_has_postgresql_s_rules(client: Client) -> None:
+    insert = "INSERT INTO t VALUES (1)"
+    for wrong in ("ROLLBACK TO s", "SAVEPOINT s", "COMMIT AND CHAIN"):
+        assert await client.ask(run(insert, wrong)) == ["INSERT 0 1", "25P01", "ZI"]
+    assert await client.ask(run(insert, "BEGIN nonsense")) == ["INSERT 0 1", "42601", "ZI"]
+    assert await client.ask(run("SET my.x = 1", "SET TRANSACTION READ ONLY", insert)) == ["SET", "SET", "25006", "ZI"]
+    assert await client.ask(run("SELECT set_config('my.x', '2', true)")) == ["2", "SELECT 1", "ZI"]
+    assert await client.ask(run("SHOW my.x", "BEGIN READ ONLY", insert)) == ["", "SHOW", "BEGIN", "25006", "ZE"]
+
+
+async def test_a_statement_with_an_error_does_not_take_its_name(client: Client) -> None:
+    assert await client.ask(parse("SELECT nope", "s") + execute(statement="s")) == ["42703", "ZI"]
+    assert await client.ask(parse("SELECT 7", "s") + execute(statement="s")) == ["7", "SELECT 1", "ZI"]
+
+
+async def test_a_committed_write_is_not_reported_as_failed(client: Client) -> None:
+    two_formats = message(b"B", b"\0\0", pack("!5h", 0, 0, 2, 1, 1))
+    assert await client.ask(parse("INSERT INTO t VALUES (1) RETURNING a") + two_formats + go_on()) == ["40003", "ZI"]

@@ -15,7 +15,8 @@ from typing import Final, assert_never
 
 import structlog
 
-from mynode.base.errors import MyNodeError, ProtocolViolationError, ShuttingDownError
+from mynode.base.errors import MyNodeError, ShuttingDownError
+from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
@@ -101,6 +102,7 @@ class PostgresConnection:
                 await self._exchange.flush_if_large()
             request = await self._exchange.next_request()
             if request is None or isinstance(request, Terminate):
+                await self._exchange.flush()
                 return
             if self._skips and not isinstance(request, Sync):
                 continue
@@ -154,7 +156,7 @@ class PostgresConnection:
             case Password():
                 raise SynchronizationLostError("unexpected password message")
             case Terminate():
-                raise ProtocolViolationError("unreachable")
+                unreachable("`serve` returns at Terminate")
             case _:
                 assert_never(request)
 
@@ -224,7 +226,7 @@ class PostgresConnection:
             type_name_of(oid)
         # Connection pools send an empty statement, `;` or a comment to test a connection.
         statement = Statement(sql, request.parameter_types, None if sql.strip() else ((), ()))
-        if not isinstance(self._exchange.peek(), Bind):
+        if name or not isinstance(self._exchange.peek(), Bind):
             await self._description(statement)  # Errors must be reported now: the client may never run it.
         self._statements[name] = statement
         self._keep(statement)
@@ -291,6 +293,8 @@ class PostgresConnection:
             raise DuplicateCursorError(f'portal "{request.portal}" already exists')
         await self._close(request.portal, is_portal=True)
         formats = spread(request.formats, len(request.values), "parameter")
+        if len(request.result_formats) > 1 and statement.description is not None and statement.description[1]:
+            spread(request.result_formats, len(statement.description[1]), "result")
         oids = statement.declared
         has_more = bool(oids) and f"${len(oids)}" not in statement.sql
         if has_more or (any(formats) and (len(oids) < len(formats) or not all(oids))):
@@ -318,7 +322,9 @@ class PostgresConnection:
 
     async def _describe(self, name: str, *, is_portal: bool) -> None:
         if not is_portal:
-            oids, columns = await self._description(self._statement(name))
+            statement = self._statement(name)
+            oids, columns = await self._description(statement)
+            statement.known_columns = columns
             self._exchange.replies += replies.parameter_types(oids)
             self._runner.tell_columns(columns, ())
             return
@@ -326,34 +332,33 @@ class PostgresConnection:
         if portal is None:
             cursor = await self._session.describe(f"FETCH FROM {quoted(name)}")  # SQL cursors are portals, too.
             self._runner.tell_columns(cursor.columns or (), ())
-        elif isinstance(self._exchange.peek(), Execute) and portal.completion is None:
+        elif (
+            isinstance(following := self._exchange.peek(), Execute)
+            and following.portal == name
+            and portal.completion is None
+        ):
             portal.tells_columns = True  # They come with the rows. This saves a request to the session.
         else:
             _, columns = await self._description(portal.statement)
+            portal.statement.known_columns = columns
             self._runner.tell_columns(columns, portal.formats)
 
     async def _execute(self, portal: Portal, max_rows: int) -> None:
         if max_rows == 0 and self._runner.run_ahead(portal):
             return
         await self._runner.settle()
-        if not portal.statement.sql.strip():
-            if portal.tells_columns:
-                self._runner.tell_columns((), ())
-            self._exchange.replies += replies.EMPTY_QUERY
-            return
-        if await self._has_forgotten(portal.statement.sql):
-            if portal.tells_columns:
-                self._runner.tell_columns((), ())
-            self._exchange.replies += replies.command_complete("DEALLOCATE")
-            return
-        is_last = self._exchange.sync_follows()
-        if portal.completion is None and is_copy(portal.statement.sql):
+        sql, is_last = portal.statement.sql, self._exchange.sync_follows()
+        no_rows = replies.NO_ROWS if portal.tells_columns else b""
+        if not sql.strip():
+            self._exchange.replies += no_rows + replies.EMPTY_QUERY
+        elif await self._has_forgotten(sql):
+            self._exchange.replies += no_rows + replies.command_complete("DEALLOCATE")
+        elif portal.completion is None and is_copy(sql):
             portal.completion = Completion("COPY", -1)
-            if portal.tells_columns:
-                self._runner.tell_columns((), ())
-            await self._copying.run(portal.statement.sql, is_last=is_last)
-            return
-        await self._runner.run(portal, max_rows, is_last=is_last)
+            self._exchange.replies += no_rows
+            await self._copying.run(sql, is_last=is_last)
+        else:
+            await self._runner.run(portal, max_rows, is_last=is_last)
 
     async def _close(self, name: str, *, is_portal: bool) -> None:
         if not is_portal:

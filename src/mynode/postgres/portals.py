@@ -23,14 +23,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from mynode.base.errors import OperationRefusedError, QueryMemoryError
+from mynode.base.errors import MyNodeError, OperationRefusedError, OutcomeUnknownError, QueryMemoryError
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import Encode, bound_types, shape
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.session import PostgresSession, first_word
-from mynode.session.api import ColumnInfo, Completion, Row, TransactionStatus, TypeNames
+from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, TransactionStatus, TypeNames, check_columns
 from mynode.session.api import Portal as PortalRequest
 
 AHEAD_AT_MOST: Final = SESSION_INBOX
@@ -49,12 +49,14 @@ class Statement:
         declared: the numbers of the types that the client has declared for the parameters; 0 where the server decides.
         description: the numbers of the types of all parameters, and the columns, after the session was asked for them.
         used: how many of these parameters the statement has. A client can declare more, and then sends values for them.
+        known_columns: the columns that were last described to the client. Drivers remember them.
     """
 
     sql: str
     declared: tuple[int, ...] = ()
     description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
     used: int | None = None
+    known_columns: tuple[ColumnInfo, ...] = ()
 
     @property
     def kept_bytes(self) -> int:
@@ -128,7 +130,7 @@ class Portals:
             or _SETS.search(sql) is not None
         ):
             return False
-        self._session.start(sql, portal.parameters, types=portal.statement.parameter_types)
+        self._start(portal)
         self._ahead.append((portal, self._exchange.replies))
         self._exchange.replies = bytearray()
         return True
@@ -162,13 +164,12 @@ class Portals:
         session = self._session
         if portal.completion is None:
             if not portal.is_open and await session.enter(portal.statement.sql, is_last=is_last):
+                self._take_columns(portal, (), is_simple=is_simple)
                 self._exchange.replies += replies.command_complete("BEGIN")
                 return
             is_cursor = portal.is_open or (max_rows and session.is_in_transaction)
             request = PortalRequest(portal.name, max_rows, portal.is_open) if is_cursor else None
-            session.start(
-                portal.statement.sql, portal.parameters, portal=request, types=portal.statement.parameter_types
-            )
+            self._start(portal, request)
             sent = await self._receive(portal, max_rows, is_simple=is_simple)
         elif not portal.encoders and portal.completion is not _ALL_SENT:
             raise OperationRefusedError(f'portal "{portal.name}" cannot be run again')
@@ -178,6 +179,13 @@ class Portals:
                 self._exchange.replies += portal.rows.popleft()
                 sent += 1
         self._complete(portal)
+
+    def _start(self, portal: Portal, request: PortalRequest | None = None) -> None:
+        statement = portal.statement
+        known = () if portal.tells_columns else statement.known_columns
+        self._session.start(
+            statement.sql, portal.parameters, portal=request, types=statement.parameter_types, known_columns=known
+        )
 
     def _complete(self, portal: Portal) -> None:
         if portal.completion is None or portal.rows:
@@ -202,16 +210,12 @@ class Portals:
         sent = waiting_bytes = 0
         while True:
             reply = await self._session.next_reply()
-            if reply.columns is not None or (reply.is_final and portal.tells_columns):
-                self._take_columns(portal, reply.columns or (), is_simple=is_simple)
-            encoders = portal.encoders
-            for row in reply.rows:
-                values = [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
+            for row in self._encoded(portal, reply, is_simple=is_simple):
                 if max_rows and sent == max_rows:
-                    portal.rows.append(replies.row(values))
-                    waiting_bytes += len(portal.rows[-1])
+                    portal.rows.append(row)
+                    waiting_bytes += len(row)
                 else:
-                    self._exchange.replies += replies.row(values)
+                    self._exchange.replies += row
                     sent += 1
             if reply.completion is not None:
                 portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
@@ -228,11 +232,32 @@ class Portals:
                 )
             await self._exchange.flush_if_large()
 
-    def _take_columns(self, portal: Portal, columns: Sequence[ColumnInfo], *, is_simple: bool) -> None:
+    def _encoded(self, portal: Portal, reply: StatementReply, *, is_simple: bool) -> list[bytes]:
+        """The messages for the rows of a reply. An error here must not make a committed write look rolled back."""
+        try:
+            if reply.columns is not None or (reply.is_final and portal.tells_columns):
+                self._take_columns(portal, reply.columns or (), is_simple=is_simple)
+            encoders = portal.encoders
+            return [
+                replies.row(
+                    [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
+                )
+                for row in reply.rows
+            ]
+        except MyNodeError as error:
+            if self._session.is_in_transaction or first_word(portal.statement.sql) == "SELECT":
+                raise
+            raise OutcomeUnknownError(
+                f"the statement has run, but its result cannot be sent: {error.message}"
+            ) from error
+
+    def _take_columns(self, portal: Portal, columns: tuple[ColumnInfo, ...], *, is_simple: bool) -> None:
         if not portal.tells_columns:
+            check_columns(portal.statement.known_columns or columns, columns)
             portal.encoders = shape(columns, portal.formats)[1]
             return
         portal.tells_columns = False
+        portal.statement.known_columns = columns
         if columns or not is_simple:
             portal.encoders = self.tell_columns(columns, portal.formats)
 

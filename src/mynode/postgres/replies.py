@@ -24,7 +24,7 @@ from typing import Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.frozen import Frozen
-from mynode.session.api import ErrorInfo, Notice, TransactionStatus
+from mynode.session.api import RESULT_CHANGED, ErrorInfo, Notice, TransactionStatus
 
 _HEADER: Final = Struct("!ci")
 _INT32: Final = Struct("!i")
@@ -198,6 +198,8 @@ def error(found: ErrorInfo, *, severity: str = "ERROR", where: str | None = None
             b"c": subject.column,
             b"d": subject.datatype,
             b"n": subject.constraint,
+            # asyncpg and pgjdbc prepare a statement again only if the error names this function of PostgreSQL.
+            b"R": "RevalidateCachedQuery" if found.message == RESULT_CHANGED else None,
         },
     )
 

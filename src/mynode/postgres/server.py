@@ -161,7 +161,8 @@ class PostgresServer:
         parameters = start.parameters
         await _enter(session, _database(parameters), parameters["user"])
         for name, value in _settings(parameters):
-            await session.run(f"SET {_quoted(name)} TO {_literal(value)}")
+            session.start(f"SET {_quoted(name)} TO {_literal(value)}", at_start=True)
+            await session.next_reply()
         out = bytearray()
         extensions = [name for name in parameters if name.startswith("_pq_.")]
         if start.minor_version or extensions:

@@ -19,6 +19,7 @@ from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -26,9 +27,11 @@ import structlog
 
 from mynode.actors.ports import ClientConnection
 from mynode.base.errors import ShuttingDownError
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import NoActiveTransactionError, SqlError
+from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
     CancelRequest,
+    ColumnInfo,
     ErrorInfo,
     Portal,
     Row,
@@ -38,6 +41,8 @@ from mynode.session.api import (
     TypeNames,
 )
 from mynode.session.settings import REPORTED, SETTINGS
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import tokenize
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.time_zones import use_session_zone, zone_named
@@ -139,12 +144,14 @@ class PostgresSession:
         declared: Sequence[str | None] | None = None,
         portal: Portal | None = None,
         types: TypeNames = (),
+        known_columns: tuple[ColumnInfo, ...] = (),
+        at_start: bool = False,
     ) -> None:
         """Send a statement to the session.
 
         Args:
             more: more rows of parameters, for which the statement runs, too.
-            declared: if given, the statement is only described. For this, `portal` and `types`, see `StatementRequest`.
+            declared: if given, the statement is only described. `StatementRequest` explains the others.
         """
         runs_ahead = self._answered < self._sequence
         self._sequence += 1
@@ -161,6 +168,8 @@ class PostgresSession:
             portal=portal,
             parameter_types=types,
             runs_ahead=runs_ahead,
+            known_columns=known_columns,
+            at_start=at_start,
         )
         self._connection.submit([request])
 
@@ -226,16 +235,24 @@ class PostgresSession:
             is_last: whether the client waits after this statement.
         """
         if self._is_implicit:
-            word = first_word(sql)
-            if word in ("BEGIN", "START"):
-                self._is_implicit = False
-                return True
-            if word in ("COMMIT", "END", "ROLLBACK", "ABORT"):
-                self._is_implicit = False
+            if first_word(sql) in _CONTROL:
+                return await self._leave_implicit(sql)
         elif not is_last and self._status is TransactionStatus.IDLE and first_word(sql) not in _CONTROL:
             await self.run("BEGIN")
             self._is_implicit = True
         return False
+
+    async def _leave_implicit(self, sql: str) -> bool:
+        control = await in_turns(len(sql), partial(parse, sql))
+        match control:
+            case ast.Begin(is_read_only=True):
+                await self.run("SET TRANSACTION READ ONLY")
+            case (
+                ast.Savepoint() | ast.RollbackTo() | ast.Release() | ast.Commit(chains=True) | ast.Rollback(chains=True)
+            ):
+                raise NoActiveTransactionError("savepoints and AND CHAIN can only be used in transaction blocks")
+        self._is_implicit = False
+        return isinstance(control, ast.Begin)
 
     async def end_implicit(self, *, commits: bool) -> None:
         """End an implicit transaction, if there is one. Raises `StatementFailed` if it cannot be committed."""
@@ -249,9 +266,7 @@ class PostgresSession:
 
 
 _AT_FIRST: Final = {name: SETTINGS[name].default for name in REPORTED}
-_CONTROL: Final = frozenset(
-    ("BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE", "SET", "SHOW", "RESET")
-)
+_CONTROL: Final = frozenset(("BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE"))
 _NOT_SQL: Final = "!"
 _WORD: Final = re.compile(r"\s*+([A-Za-z]++)(?![\w$])")
 

@@ -15,7 +15,7 @@
 | column      | name, type (as below), slot; not_null (default: false), default, identity, missing (a record of one  |
 |             | value, see `records`; default: NULL), generated (SQL text); sequence (a copy), or only the counter   |
 |             | and first_number (default: 1) of a usual one (`_usual_sequence`). Tables that are older than         |
-|             | sequences have only such                                                                             |
+|             | sequences have only these; collation                                                                 |
 | primary key | name, columns (positions)                                                                            |
 | check       | name, condition                                                                                      |
 | foreign key | name, columns (positions), table, referenced (names); on_delete, on_update (default: NO ACTION),     |
@@ -272,6 +272,7 @@ def _encode_column(column: Column, table: RelationKey) -> _Fields:
             "first_number": sequence and sequence == usual and sequence.first != 1 and sequence.first,
             "sequence": sequence and sequence != usual and _sequence_fields(sequence),
             "generated": column.generated,
+            "collation": column.collation,
         },
         required=("slot",),
     )
@@ -290,6 +291,7 @@ def _decode_column(fields: _Fields, table: RelationKey) -> Column:
         None if missing is None else decode_record(missing)[0],
         fields.get("comment"),
         fields.get("generated"),
+        fields.get("collation"),
     )
     if "domain" in fields:
         column = replace(column, domain=_decode_user_type(fields["domain"]))

@@ -25,8 +25,9 @@ from mynode.relation.schema import Sequence
 
 _KEY: Final = Struct(">1sI")
 _IDS: Final = 0
-"""The counter for ids of tables. Those of sequences have the ids of these, from 1."""
-_FIRST_TAKEN_ID: Final = 2**31
+"""The counter for the ids of tables. The counter of a sequence has the sequence's id, which is at least 1."""
+_FIRST_TAKEN_ID: Final = 2**29
+"""Oids must stay below 2**31, because some clients read them as signed integers."""
 
 
 class NumbersNeeded(Exception):
@@ -114,9 +115,9 @@ class Numbers:
         return number
 
     def take_id(self) -> int:
-        """An id for a table or index of a session with temporary tables. Raises `NumbersNeeded` as `next` does.
+        """An id for a table or index, without a conflict over the next id. Raises `NumbersNeeded` as `next` does.
 
-        Such sessions create many tables, and do not conflict over ids. `catalog.new_id` gives out smaller ones.
+        This is for sessions with temporary tables, and for all databases but the first. Other ids are smaller.
         """
         return _FIRST_TAKEN_ID + self._take(_IDS)
 

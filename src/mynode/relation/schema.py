@@ -108,7 +108,8 @@ class Column(Frozen):
         domain: a copy of the column's domain, if it has one. Then `type` is that of the domain's values.
         identity: set if the column takes a number from `sequence` where no value is given.
         missing: the column's value in rows that were written before the column was added.
-        comment: of COMMENT ON; other objects have one, too.
+        comment: set by COMMENT ON.
+        collation: the name after COLLATE, for programs that read the schema. All collations sort by code points.
     """
 
     name: str
@@ -121,6 +122,7 @@ class Column(Frozen):
     missing: Value = None
     comment: str | None = None
     generated: str | None = None
+    collation: str | None = None
     domain: UserType | None = None
 
 

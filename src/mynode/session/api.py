@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import IntEnum
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.remote_errors import error_from_wire
+from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.plan.result import ColumnInfo as ColumnInfo
 from mynode.sql.plan.result import Completion as Completion
 from mynode.sql.plan.result import Notice as Notice
+from mynode.values.types import TEXT, TEXTS, SqlType, type_from_text
 from mynode.values.types import Row as Row
 from mynode.values.types import Value as Value
 
@@ -57,6 +59,8 @@ class StatementRequest(Frozen):
             told it; None where the statement and the value decide.
         runs_ahead: whether the statement was sent before the final reply to the last one. It is refused unless that one
             succeeds.
+        known_columns: the columns that the client remembers from an earlier description; see `check_columns`.
+        at_start: whether this SET comes from the client's start-up. RESET then returns to its value.
     """
 
     session_id: SessionId
@@ -73,6 +77,22 @@ class StatementRequest(Frozen):
     portal: Portal | None = None
     parameter_types: TypeNames = ()
     runs_ahead: bool = False
+    known_columns: tuple[ColumnInfo, ...] = ()
+    at_start: bool = False
+
+
+RESULT_CHANGED: Final = "cached plan must not change result type"
+
+
+def check_columns(known: tuple[ColumnInfo, ...], columns: tuple[ColumnInfo, ...]) -> None:
+    """Raises `FeatureNotSupportedError` if a client that expects the `known` columns would misread the result."""
+    if known != columns and list(map(_as_read, known)) != list(map(_as_read, columns)):
+        raise FeatureNotSupportedError(RESULT_CHANGED, hint="The schema has changed. Prepare the statement again.")
+
+
+def _as_read(column: ColumnInfo) -> tuple[str, SqlType]:
+    type_ = (type_from_text(column.type_name) or TEXT).base
+    return column.name, TEXT if type_ in TEXTS else type_
 
 
 class CancelRequest(Frozen):

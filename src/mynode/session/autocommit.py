@@ -119,7 +119,11 @@ class Autocommit:
         text, contention = write.parsed.text, self._contention
         if isinstance(write.parsed.control, ast.AlterSystem):
             return (yield from alter_system(self._runner.session_id, write, write.parsed.control))
-        is_for_lane = to_lane_at_once = contention.expects_loss(text) and self._may_enter_lane(write)
+        is_for_lane = to_lane_at_once = (
+            contention.expects_loss(text)
+            and self._may_enter_lane(write)
+            and self._runner.has_known_columns(write.request, write.parsed, view)
+        )
         attempt = 1
         while True:
             if not to_lane_at_once:

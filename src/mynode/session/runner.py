@@ -16,15 +16,15 @@ from mynode.base.ids import SessionId, Version
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.machine.outcomes import Committed, Refused
-from mynode.mvcc.keyspace import ROWS
+from mynode.mvcc.keyspace import FIRST_DATABASE, ROWS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.catalog import FIRST_NAME, read_catalog
 from mynode.relation.counters import Numbers, NumbersNeeded
 from mynode.relation.databases import find_database
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
-from mynode.session.api import ColumnInfo, Completion, ErrorInfo, Row, StatementReply, StatementRequest
+from mynode.session.api import ColumnInfo, Completion, ErrorInfo, Row, StatementReply, StatementRequest, check_columns
 from mynode.session.as_of import view_again
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.databases import change_databases
@@ -178,7 +178,8 @@ class Runner:
     def _context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
         numbers = Numbers(self._engine.numbers, self.standing.last_numbers)  # those of a run that breaks off go back
         block = self.standing.block
-        transaction.take_id = None if self.standing.temporary is None else numbers.take_id
+        shares_ids = self.standing.temporary is None and transaction.database == FIRST_DATABASE
+        transaction.take_id = None if shares_ids else numbers.take_id
         return ExecutionContext(
             *(transaction, parameters, now, self._random, self.now),
             numbers=numbers,
@@ -246,7 +247,7 @@ class Runner:
         passed_over: frozenset[bytes],
     ) -> tuple[tuple[ColumnInfo, ...], list[Row]]:
         """All rows of a query at once, but for those that it passes over. Raises its `SqlError`, `QueryMemoryError`."""
-        prepared = self._engine.prepare(parsed, transaction, request.parameters)
+        prepared = self._prepared(request, parsed, transaction)
         context = self._context(transaction, request.parameters, now)
         context.passed_over = passed_over
         rows: list[Row] = []
@@ -277,7 +278,7 @@ class Runner:
         """
         before = dict(trial.writes.values)
         try:
-            prepared = self._engine.prepare(parsed, trial, request.parameters, request.parameter_types)
+            prepared = self._prepared(request, parsed, trial)
             if not self.standing.hot_tables.include(prepared.table_ids):
                 return set()
             for _ in prepared.run(self._context(trial, request.parameters, now)):
@@ -296,14 +297,32 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> Cursor:
         """Begin a query whose client fetches the rows in portions. Raises its `SqlError`."""
-        prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        prepared = self._prepared(request, parsed, transaction)
         context = self._context(transaction, request.parameters, now)
         return Cursor(prepared.run(context), prepared.columns, context.memory)
+
+    def has_known_columns(self, request: StatementRequest, parsed: ParsedStatement, view: ReadView) -> bool:
+        """Whether the statement still returns the columns that the client expects, if it expects any."""
+        if request.known_columns:
+            try:
+                self._prepared(request, parsed, self.transaction(view, record_reads=False))
+            except SqlError:
+                return False
+        return True
+
+    def _prepared(
+        self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
+    ) -> PreparedStatement:
+        prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        if request.known_columns and request.known_columns != prepared.columns:
+            read_catalog(transaction)  # The view may be older than the description.
+            check_columns(request.known_columns, prepared.columns)
+        return prepared
 
     def _started(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> tuple[Execution, PreparedStatement]:
-        prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        prepared = self._prepared(request, parsed, transaction)
         if self.standing.tracing is not None:
             self.standing.tracing.mark(Point.PLANNED)
         run = prepared.run(self._context(transaction, request.parameters, now))
@@ -375,6 +394,8 @@ class Runner:
     ) -> Emit:
         """The last part of a reply. It reports the session's transaction and state after the statement."""
         standing = self.standing
+        if standing.block is None and standing.state.settings.local:
+            standing.use(standing.state.settings.without_local())  # The statement has called set_config(…, true).
         if completion is not None and completion.notices:
             completion = replace(completion, notices=standing.state.settings.wanted(completion.notices))
         return Emit(

@@ -80,10 +80,12 @@ class Settings:
     Attributes:
         session: the values of SET.
         local: the values of SET LOCAL. They hide those of SET until the transaction ends.
+        initial: the values from the client's start-up, to which RESET returns.
     """
 
     session: Mapping[str, str] = field(default_factory=dict)
     local: Mapping[str, str] = field(default_factory=dict)
+    initial: Mapping[str, str] = field(default_factory=dict)
 
     def set(self, name: str, values: tuple[str, ...] | None, *, local: bool, position: int | None) -> Settings:
         """These settings with another value. None means the default.
@@ -96,6 +98,8 @@ class Settings:
         setting = find_setting(name, position)
         if setting.read is None:
             raise CannotChangeSettingError(f'parameter "{name}" cannot be changed', position=position)
+        if values is None and name in self.initial:
+            values = (self.initial[name],)
         given = setting.default if values is None else ", ".join(values)
         if len(given) > MAX_SETTING_BYTES or len(given.encode()) > MAX_SETTING_BYTES:
             raise ProgramLimitExceededError(f'the value of "{name}" has more than {MAX_SETTING_BYTES:,} bytes')
@@ -104,14 +108,15 @@ class Settings:
             return self._bounded(replace(self, local={**self.local, name: text}))
         others = {key: value for key, value in self.session.items() if key != name}
         hidden = {key: value for key, value in self.local.items() if key != name}
-        return self._bounded(Settings(others if values is None else {**others, name: text}, hidden))
+        return self._bounded(Settings(others if values is None else {**others, name: text}, hidden, self.initial))
 
     def reset(self, kept: Container[str] = (DATABASE, ROLE, AUTHORIZATION)) -> Settings:
         """The settings after RESET ALL.
 
         The session stays in its database, because connection pools send RESET ALL between two users of a connection.
         """
-        return Settings({name: value for name, value in self.session.items() if name in kept})
+        remaining = {name: value for name, value in self.session.items() if name in kept}
+        return Settings({**self.initial, **remaining}, {}, self.initial)
 
     def get(self, name: str, position: int | None = None) -> str:
         """The current value. Raises `UndefinedSettingError`."""
@@ -130,7 +135,7 @@ class Settings:
 
     def without_local(self) -> Settings:
         """The settings after the end of a transaction."""
-        return Settings(self.session) if self.local else self
+        return replace(self, local={}) if self.local else self
 
     def milliseconds(self, name: str) -> int:
         """The value of a setting that is a duration. 0 means no limit."""

@@ -335,7 +335,7 @@ class Standing:
         """Like SET or SET LOCAL. Returns the value as SHOW does."""
         if name == DATABASE:
             raise CannotChangeSettingError(f'parameter "{DATABASE}" can only be changed by SET')
-        self.use(self.state.settings.set(name, (text,), local=local and self.block is not None, position=None))
+        self.use(self.state.settings.set(name, (text,), local=local, position=None))
         return self.get(name)
 
     def listed(self) -> Sequence[tuple[str, str, str, bool]]:

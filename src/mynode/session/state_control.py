@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import assert_never
 
 from mynode.base.errors import InvariantViolation
@@ -60,7 +61,7 @@ class StateControl:
             case ast.SetVariable():
                 if control.name == DATABASE:
                     yield from self._check_database(control)
-                settings = self._changed(control)
+                settings = self._changed(control, at_start=request.at_start)
                 if control.name in (ROLE, AUTHORIZATION) and control.values is not None:
                     catalog = self._engine.catalog((yield from self._runner.source()))
                     current_role(catalog, self._standing.identity_with(settings))
@@ -123,7 +124,7 @@ class StateControl:
         view = yield from open_view(OpenFreshView())
         find_database(Transaction(view), ", ".join(control.values or (FIRST_NAME,)))
 
-    def _changed(self, control: ast.SetVariable) -> Settings:
+    def _changed(self, control: ast.SetVariable, *, at_start: bool) -> Settings:
         """The session's settings after this SET or RESET."""
         if control.local:
             block = self._standing.block_for("SET LOCAL")
@@ -133,6 +134,9 @@ class StateControl:
         settings, values = self._standing.state.settings, control.values
         if control.name is None:
             return settings.reset()
+        if at_start:
+            settings = settings.set(control.name, values, local=False, position=None)
+            return replace(settings, initial=settings.session)
         if control.name == SEARCH_PATH and values is not None:
             values = tuple(map(quoted, values))
         if control.name == AUTHORIZATION:

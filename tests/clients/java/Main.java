@@ -118,6 +118,17 @@ public final class Main {
         ResultSet indexes = database.getMetaData().getIndexInfo(null, "public", "java_book", true, true);
         equal("an index", indexes.next(), true);
         equal("its column", indexes.getString("COLUMN_NAME"), "id");
+        ResultSet columns = database.getMetaData().getColumns(null, "public", "java_book", "price");
+        equal("a column", columns.next(), true);
+        equal("its position", columns.getInt("ORDINAL_POSITION"), 3);
+        equal("its scale", columns.getInt("DECIMAL_DIGITS"), 2);
+        ResultSet keys = database.getMetaData().getPrimaryKeys(null, "public", "java_book");
+        equal("a primary key", keys.next(), true);
+        equal("its column", keys.getString("COLUMN_NAME"), "id");
+        equal("a second column", keys.next(), false);
+        equal("a row identifier", database.getMetaData().getBestRowIdentifier(null, "public", "java_book", 0, true).next(), true);
+        equal("a foreign key", database.getMetaData().getImportedKeys(null, "public", "java_book").next(), false);
+        equal("a type", database.getMetaData().getTypeInfo().next(), true);
     }
 
     private static long count(Connection database) throws SQLException {

@@ -109,7 +109,7 @@ def suite(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return next(folder.glob("*/tests"))
 
 
-@pytest.mark.parametrize("app", ["basic", "introspection", "select_for_update", "transactions"])
+@pytest.mark.parametrize("app", ["basic", "introspection", "queries", "select_for_update", "transactions"])
 def test_its_own_tests_pass(url: str, suite: Path, app: str) -> None:
     _write_settings(suite, url, use_tz=False)
 

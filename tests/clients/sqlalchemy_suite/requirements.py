@@ -16,7 +16,6 @@ MISSING: Final = {
 """The names of requirements by the feature that they stand for."""
 
 FAILING: Final = {
-    "COLLATE that columns remember": r"::test_column_collation_reflection",
     "isolation below SERIALIZABLE": r"::test_(all_levels|non_default_isolation_level|dialect_user_setting_is_restored)",
 }
 """Patterns of tests by the feature that they need."""

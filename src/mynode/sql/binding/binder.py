@@ -54,7 +54,7 @@ from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.records import entry_of
 from mynode.sql.functions.registry import is_aggregate, is_function
-from mynode.sql.functions.series import only_column
+from mynode.sql.functions.series import as_records
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
@@ -478,10 +478,7 @@ class Binder:
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:
             raise FeatureNotSupportedError('row expansion via "*" is not supported here', position=node.position)
-        if not isinstance(node.row, ast.FunctionCall) or not is_function(node.row.name):
-            return entry_named(self.value(node.row), node.name, node.position)
-        call = self.plain_call(node.row)
-        return self._each_row(Call(only_column(call.function, node.name), call.arguments), node.position)
+        return entry_named(self.value(node.row), node.name, node.position)
 
     def _each_row(self, call: Call, position: int) -> Expression:
         if self.in_aggregate or (self.windows is not None and self.windows.refusal):
@@ -493,7 +490,7 @@ class Binder:
             raise FeatureNotSupportedError(
                 f"set-returning functions are not allowed in {self.aggregates_in}", position=position
             )
-        return self._results.column_of_rows(call, position)
+        return self._results.column_of_rows(Call(as_records(call.function), call.arguments), position)
 
     def _over_window(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> Expression:
         if self.in_aggregate:

@@ -160,7 +160,7 @@ class SubqueryResults:
             )
         if call.type is RECORD:
             raise FeatureNotSupportedError(
-                f"{call.function.name} returns several columns", position=position, hint="Call it in FROM."
+                f"{call.function.name} needs a list of column definitions", position=position, hint="Call it in FROM."
             )
         if call in self._known and not is_volatile(call):
             return self._known[call]

@@ -10,7 +10,7 @@ from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.system_tables import PG_CATALOG
-from mynode.sql.catalog.types import C_COLLATION, DEFAULT_COLLATION, type_facts, type_rows
+from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, type_facts, type_rows
 from mynode.sql.catalog.user_types import label_rows, user_type_rows
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.function import Aggregate
@@ -135,8 +135,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "oid collname collnamespace collowner collprovider collisdeterministic collencoding collcollate collctype",
         always(
             (DEFAULT_COLLATION, "default", _CATALOG, OWNER, "d", True, -1, None, None),
-            (C_COLLATION, "C", _CATALOG, OWNER, "c", True, -1, "C", "C"),
-            (951, "POSIX", _CATALOG, OWNER, "c", True, -1, "POSIX", "POSIX"),
+            *((oid, name, _CATALOG, OWNER, "c", True, -1, "C", "C") for name, oid in COLLATIONS.items()),
         ),
     ),
     "pg_catalog.pg_database": Filling(

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections import abc
 from collections.abc import Iterator, Mapping
+from functools import cache
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.relation.names import DEFAULT_SEARCH_PATH, is_temporary
 from mynode.relation.schema import (
     Check,
+    Column,
     ForeignKey,
     Identity,
     Index,
@@ -31,14 +34,14 @@ from mynode.sql.catalog.definitions import (
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import BTREE, HEAP, operator_class
 from mynode.sql.catalog.objects import CatalogObjects, Relation, has_default, key_columns
-from mynode.sql.catalog.system_tables import SystemTable
-from mynode.sql.catalog.types import facts_of
+from mynode.sql.catalog.system_tables import SystemTable, system_tables
+from mynode.sql.catalog.types import COLLATIONS, facts_of
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.sequences import SEQUENCE_STATE
 from mynode.values.arrays import Vector
-from mynode.values.types import ObjectId, Row, SqlType
+from mynode.values.types import ObjectId, Row
 
 CLASS_OID: Final = 1_259
 _TYPE_OID: Final = 1_247
@@ -81,42 +84,38 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
         )
 
 
-def _columns(relation: Relation) -> list[tuple[str, SqlType, bool, bool, str, str]]:
-    """For each column its name and type, whether it is NOT NULL, whether it has a default, its identity, and whether it
-    is generated.
-    """
-    of = relation.of
+def _columns(relation: Relation) -> abc.Sequence[Column]:
+    """The columns of any kind of relation, described like those of a table."""
+    of, index = relation.of, relation.index
     if isinstance(of, Sequence):
-        return [(name, type_, True, False, "", "") for name, type_ in SEQUENCE_STATE.columns]
+        return [Column(name, type_, True, 0) for name, type_ in SEQUENCE_STATE.columns]
     if isinstance(of, SystemTable):
-        return [(column.name, column.type, column.not_null, False, "", "") for column in of.columns]
+        return _system_columns(of.full_name)
     if isinstance(of, View):
-        return [(column.name, column.type, False, False, "", "") for column in of.columns]
-    if isinstance(relation.index, Index):
-        index = relation.index
+        return [Column(column.name, column.type, False, 0) for column in of.columns]
+    if isinstance(index, Index):
         types = [*column_types(of, index), *(of.columns[position].type for position in index.included)]
-        return [(name, type_, False, False, "", "") for name, type_ in zip(column_names(of, index), types, strict=True)]
-    if relation.index is not None:
-        indexed = [of.columns[position] for position in relation.index.columns]
-        return [(column.name, column.type, False, False, "", "") for column in indexed]
-    return [
-        (
-            *(column.name, column.type, column.not_null, has_default(column), _IDENTITIES[column.identity]),
-            "" if column.generated is None else "s",
-        )
-        for column in of.columns
-    ]
+        return [Column(name, type_, False, 0) for name, type_ in zip(column_names(of, index), types, strict=True)]
+    if index is not None:
+        return [Column(of.columns[position].name, of.columns[position].type, False, 0) for position in index.columns]
+    return of.columns
+
+
+@cache
+def _system_columns(name: str) -> list[Column]:
+    return [Column(column.name, column.type, column.not_null, 0) for column in system_tables()[name].columns]
 
 
 def _attributes(objects: CatalogObjects) -> Iterator[Row]:
     for relation in objects.relations.values():
         pause_if_due()
-        for number, (name, type_, not_null, with_default, identity, generated) in enumerate(_columns(relation), 1):
-            known = facts_of(type_)
+        for number, column in enumerate(_columns(relation), 1):
+            type_, known = column.type, facts_of(column.type)
             yield (
-                *(relation.oid, name, type_.oid, -1, type_.length, number, int(type_.element is not None), -1),
-                *(type_.modifier, known.by_value, known.alignment, known.storage),
-                *(not_null, with_default, identity, generated, True, known.collation),
+                *(relation.oid, column.name, type_.oid, -1, type_.length, number, int(type_.element is not None), -1),
+                *(type_.modifier, known.by_value, known.alignment, known.storage, column.not_null, has_default(column)),
+                *(_IDENTITIES[column.identity], "" if column.generated is None else "s", True),
+                known.collation and COLLATIONS.get(column.collation, known.collation),
             )
 
 

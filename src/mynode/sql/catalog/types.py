@@ -53,6 +53,7 @@ _OF_ARRAYS: Final = "array_in 750 array_out 751 array_recv 2400 array_send 2401"
 
 DEFAULT_COLLATION: Final = 100
 C_COLLATION: Final = 950
+COLLATIONS: Final[Mapping[str | None, int]] = {"C": C_COLLATION, "POSIX": 951, "ucs_basic": 12_340}
 
 
 @dataclass(frozen=True, slots=True)

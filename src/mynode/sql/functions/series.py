@@ -11,11 +11,24 @@ from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import InvalidParameterValueError, UndefinedColumnError
+from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.numeric import add
 from mynode.sql.syntax.keywords import BARE_ALIASES, COLUMN_ONLY, FUNCTION_ONLY, RESERVED, UNRESERVED
-from mynode.values.types import BIGINT, BOOLEAN, CHAR_BYTE, INTEGER, NUMERIC, RECORD, TEXT, Row, SqlType, Value
+from mynode.values.records import Record
+from mynode.values.types import (
+    BIGINT,
+    BOOLEAN,
+    CHAR_BYTE,
+    INTEGER,
+    NUMERIC,
+    RECORD,
+    TEXT,
+    Row,
+    SqlType,
+    Value,
+    record_of,
+)
 
 
 def returning(
@@ -56,19 +69,18 @@ def as_rows(function: Function) -> Function:
 
 
 @cache
-def only_column(function: Function, name: str) -> Function:
-    """The function that returns one column of the rows of another one."""
-    names = [column for column, _ in function.columns]
-    rows = function.rows
-    if name not in names or rows is None:
-        raise UndefinedColumnError(f'column "{name}" not found in the result of {function.name}()')
-    place = names.index(name)
+def as_records(function: Function) -> Function:
+    """The function for use in a select list, where each of its rows is one value."""
+    names, rows = tuple(name for name, _ in function.columns), function.rows
+    if len(names) == 1 or rows is None:
+        return function
 
-    def values(*arguments: Value) -> Iterator[Value]:
+    def records(*arguments: Value) -> Iterator[Value]:
         for row in rows(*arguments):
-            yield row[place] if isinstance(row, tuple) else row
+            yield Record(names, row) if isinstance(row, tuple) else row
 
-    return replace(function, result=function.columns[place][1], columns=(function.columns[place],), rows=values)
+    type_ = record_of(function.columns)
+    return replace(function, result=type_, columns=((function.name, type_),), rows=records)
 
 
 def _series(start: Any, stop: Any, step: Any = 1) -> Iterable[int | Decimal]:

@@ -22,6 +22,8 @@ from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, INTEGER, TEXT, TIME
 class SessionSettings(Protocol):
     """The settings of the session that runs the statement."""
 
+    number: int
+
     def get(self, name: str) -> str:
         """The value of a setting. Raises `UndefinedSettingError`."""
 
@@ -142,6 +144,7 @@ SYSTEM: Final = (
         takes_context=True,
         volatile=True,
     ),
+    Function("pg_backend_pid", (), INTEGER, lambda context: _settings(context).number, takes_context=True),
     Function("pg_cancel_backend", (INTEGER,), BOOLEAN, _cancel, takes_context=True, volatile=True),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),

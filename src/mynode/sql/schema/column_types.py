@@ -29,7 +29,7 @@ from mynode.values.types import BPCHAR, INTEGERS, NUMERIC, TEXTS, SqlType
 def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
     """The column with its new type. Raises `DatatypeMismatchError` if its default cannot be converted."""
     changed = replace(column, type=resolve_column_type(action.type))
-    changed = replace(changed, domain=domain_named(action.type))
+    changed = replace(changed, domain=domain_named(action.type), collation=action.collation)
     if column.identity is not None:
         if changed.type not in INTEGERS:
             raise InvalidParameterValueError(

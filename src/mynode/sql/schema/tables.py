@@ -152,6 +152,7 @@ def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, 
         default,
         identity,
         generated=generated,
+        collation=definition.collation,
         domain=domain_named(definition.type),
     )
 

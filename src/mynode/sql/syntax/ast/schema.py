@@ -144,6 +144,7 @@ class ColumnDefinition:
     generated: StoredExpression | None
     position: int = field(compare=False)
     options: SequenceOptions | None = None
+    collation: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -356,6 +357,7 @@ class SetType:
     type: TypeName
     using: Expression | None
     position: int = field(compare=False)
+    collation: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

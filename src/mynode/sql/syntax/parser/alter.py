@@ -241,10 +241,9 @@ def _parse_type_change(cursor: Cursor, column: ast.Identifier, position: int) ->
         raise cursor.error("TYPE")
     cursor.advance()
     type_name = parse_type(cursor)
-    if cursor.accept("COLLATE"):
-        parse_collation(cursor)
+    collation = parse_collation(cursor) if cursor.accept("COLLATE") else None
     using = None
     if cursor.accept("USING"):
         with cursor.without_parameters():
             using = parse_expression(cursor)
-    return ast.SetType(column, type_name, using, position)
+    return ast.SetType(column, type_name, using, position, collation)

@@ -75,13 +75,14 @@ def parse_tables(cursor: Cursor) -> tuple[ast.TableName, ...]:
 _COLLATIONS: Final = frozenset({"C", "POSIX", "default", "ucs_basic"})
 
 
-def parse_collation(cursor: Cursor) -> None:
+def parse_collation(cursor: Cursor) -> str:
     """The name after COLLATE. All texts are ordered by code points, which is the collation "C" of PostgreSQL."""
     name = parse_table(cursor)
     if name.name not in _COLLATIONS:
         raise UndefinedObjectError(
             f'collation "{name.name}" for encoding "UTF8" does not exist', position=name.position, hint='Use "C".'
         )
+    return name.name
 
 
 _STORAGE_PARAMETERS: Final = frozenset(

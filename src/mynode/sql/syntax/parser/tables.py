@@ -268,6 +268,7 @@ class _Column:
     identity: ast.Identity | None = None
     options: ast.SequenceOptions | None = None
     generated: ast.StoredExpression | None = None
+    collation: str | None = None
 
 
 def parse_column_definition(
@@ -290,6 +291,7 @@ def parse_column_definition(
         column.generated,
         name.position,
         column.options,
+        column.collation,
     )
 
 
@@ -299,7 +301,7 @@ def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[
     position = cursor.token.position
     _refuse_modes(cursor)
     if cursor.accept("COLLATE"):
-        parse_collation(cursor)
+        column.collation = parse_collation(cursor)
     elif cursor.accept_words("NOT", "NULL"):
         column.not_null = True
     elif cursor.accept("NULL"):
