@@ -203,7 +203,7 @@ def fault(
         bool, typer.Option("--one-way", help="Only messages from the first node are lost or late.")
     ] = False,
     delay_ms: Annotated[int, typer.Option("--ms", help="The delay in milliseconds.")] = 100,
-    console: Annotated[str, typer.Option(help="Where the console of `mynode cluster` is.")] = "127.0.0.1:9600",
+    console: Annotated[str, typer.Option(help="Address of the console of `mynode cluster`.")] = "127.0.0.1:9600",
 ) -> None:
     """Break a cluster that `mynode cluster` runs on this machine, and watch what happens."""
     from mynode.cluster.faults import Action, Fault
@@ -220,7 +220,7 @@ def sql(
     file: Annotated[str | None, typer.Option("--file", "-f", help="Run the statements of a file; - is stdin.")] = None,
     output_format: Annotated[OutputFormat, typer.Option("--format", help="Format of the results.")] = "table",
     embedded: Annotated[
-        Path | None, typer.Option(help="Use no cluster, but a node in this process with its data in this directory.")
+        Path | None, typer.Option(help="Run a node in this process, with its data in this directory.")
     ] = None,
     keep_going: Annotated[bool, typer.Option(help="In a script, continue after a statement has failed.")] = False,
     database: Annotated[str, typer.Option("--database", "-d", help="The database to use.")] = "mynode",
@@ -375,7 +375,7 @@ def bench(
     ],
     addresses: _Addresses = None,
     workers: Annotated[int, typer.Option(help="Number of concurrent workers.")] = 16,
-    seconds: Annotated[float | None, typer.Option(help="Duration; 10 if --count is not given either.")] = None,
+    seconds: Annotated[float | None, typer.Option(help="Duration; 10 by default, unless --count is given.")] = None,
     count: Annotated[int | None, typer.Option(help="Stop after this many successful operations.")] = None,
     rows: Annotated[
         int | None, typer.Option(help="Number of rows; by default read 1,000, increment 1, transfer 100.")
@@ -407,7 +407,7 @@ def simulate(
 
 @app.command()
 def torture(
-    seconds: Annotated[float, typer.Option(min=1, help="How long to go on injecting faults.")] = 60,
+    seconds: Annotated[float, typer.Option(min=1, help="How long to inject faults.")] = 60,
     seed: Annotated[int, typer.Option(help="Determines the order of faults and operations.")] = 0,
     out: Annotated[Path, typer.Option(help="Directory for the report, the histories and the logs.")] = Path("torture"),
     fault: Annotated[
@@ -443,7 +443,7 @@ _NewDirectory: TypeAlias = Annotated[Path, typer.Option(help="The new cluster's 
 @app.command()
 def restore(
     files: Annotated[
-        list[Path], typer.Argument(metavar="FULL [INCREMENT …]", help="A full backup, and those that continue it.")
+        list[Path], typer.Argument(metavar="FULL [INCREMENT …]", help="A full backup, then its incremental backups.")
     ],
     data_dir: _NewDirectory,
     nodes: Annotated[int, typer.Option(help="Number of nodes of the new cluster.")] = 5,

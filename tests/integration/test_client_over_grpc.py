@@ -20,7 +20,7 @@ from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
 from mynode.rpc.bridge import open_bridge
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
-from mynode.testing.fake_nodes import FakeCluster, FakeNode, FakeStream
+from tests.support.fake_nodes import FakeCluster, FakeNode, FakeStream
 
 
 class FakeConnection:

@@ -397,3 +397,8 @@ async def test_a_statement_with_an_error_does_not_take_its_name(client: Client) 
 async def test_a_committed_write_is_not_reported_as_failed(client: Client) -> None:
     two_formats = message(b"B", b"\0\0", pack("!5h", 0, 0, 2, 1, 1))
     assert await client.ask(parse("INSERT INTO t VALUES (1) RETURNING a") + two_formats + go_on()) == ["40003", "ZI"]
+
+
+async def test_rows_without_columns_are_described(client: Client) -> None:
+    await client.send(query("BEGIN READ ONLY DEFERRABLE; SELECT FROM generate_series(1, 1)"))
+    assert await client.replies() == ["BEGIN", "T", "", "SELECT 1", "ZT"]

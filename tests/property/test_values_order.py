@@ -20,7 +20,7 @@ from mynode.values.compare import (
     numeric_less_or_equal,
     order_key,
 )
-from mynode.values.key_codec import column_encoder, decode_key, encode_key, encode_value
+from mynode.values.key_codec import column_encoder, encode_key, encode_value
 from mynode.values.packing import pack_value, unpack_value
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import (
@@ -138,15 +138,6 @@ class Reversed:
 
     def __lt__(self, other: Reversed) -> bool:
         return other.key < self.key
-
-
-@given(KEYS)
-def test_keys_read_back(keys: tuple[tuple[Value, ...], ...]) -> None:
-    values = decode_key(encode_key(keys[0]))
-    assert len(values) == len(keys[0])
-    assert all(map(same, values, keys[0]))
-    assert [type(value) for value in values] == [type(value) for value in keys[0]]
-    assert decode_key(b"any prefix" + encode_key(keys[0]), 10) == values or any(value != value for value in values)
 
 
 @given(FLOATS, FLOATS)

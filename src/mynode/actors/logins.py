@@ -204,4 +204,4 @@ def _how_to_begin(roles: Roles) -> str | None:
     """A hint for the first login. Once the superuser has a password, strangers get none."""
     if roles[SUPERUSER].password is not None:
         return None
-    return "Begin on a node's machine, where no password is needed yet: ALTER USER mynode PASSWORD '…'."
+    return "Connect from a node's machine, where no password is needed yet: ALTER USER mynode PASSWORD '…'."

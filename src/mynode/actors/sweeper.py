@@ -90,6 +90,6 @@ class SweeperActor:
                 connection.submit([request])
                 for reply in await connection.replies():
                     if reply.error is not None:
-                        log.info("temporary tables stay for now", schema=schema, error=reply.error.message)
+                        log.info("temporary tables not dropped yet", schema=schema, error=reply.error.message)
             finally:
                 connection.close()

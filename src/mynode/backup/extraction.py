@@ -60,7 +60,7 @@ class Extraction:
             yield None
 
     def changed(self, low: bytes, high: bytes | None) -> Iterator[bytes | None]:
-        """Copy the records with low <= key < high. Neighbouring ranges are joined and divided anew."""
+        """Copy the records with low <= key < high. Neighbouring ranges are joined and divided again."""
         yield from self._end_unchanged(1)
         if self._low is None:
             self._low = low

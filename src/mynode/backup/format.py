@@ -56,7 +56,7 @@ _LENGTH: Final = struct.Struct("<I")
 
 
 class Title(Frozen):
-    """What a backup is: the state of a cluster at one version.
+    """Describes a backup: the state of a cluster at one version.
 
     `id` identifies the file's content. `base_id` and `base_name` are those of the backup that this one continues; None
     for a full backup.

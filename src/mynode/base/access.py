@@ -71,7 +71,7 @@ def parse_target(text: str, environment: Mapping[str, str] = os.environ) -> Targ
     try:
         given = dict(parse_qsl(query, keep_blank_values=True, strict_parsing=bool(query)))
     except ValueError as error:
-        raise ConfigError("what follows the ? is not a list of options", hint="Write ca=FILE&user=NAME.") from error
+        raise ConfigError("the text after ? is not a list of options", hint="Write ca=FILE&user=NAME.") from error
     for name in given.keys() - set(OPTIONS):
         raise ConfigError(f'there is no option "{name}"', hint=f"Options are {', '.join(OPTIONS)}.")
     options = {name: given.get(name) or environment.get(f"MYNODE_{name.upper()}") for name in OPTIONS}

@@ -218,7 +218,7 @@ class WrongIncarnationError(MyNodeError):
     @classmethod
     def of(cls, node_id: int) -> WrongIncarnationError:
         """The error about the node with this id."""
-        return cls(f"node {node_id} has another data directory than the cluster has recorded for it")
+        return cls(f"node {node_id} does not have the data directory that the cluster has recorded for it")
 
 
 class NotProvenError(MyNodeError):

@@ -134,7 +134,7 @@ class DatatypeMismatchError(SqlError):
 
 
 class IndeterminateDatatypeError(SqlError):
-    """Nothing tells the type of an expression."""
+    """The type of an expression cannot be inferred."""
 
     sqlstate = "42P18"
 

@@ -1,4 +1,4 @@
-"""Versions: of PostgreSQL, as clients find it here, and of what nodes write for one another.
+"""The PostgreSQL version that clients see, and the version of the format that nodes exchange.
 
 | format | new in the log                                              |
 |--------|-------------------------------------------------------------|

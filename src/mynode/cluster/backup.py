@@ -37,7 +37,7 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
         OSError: the file cannot be written.
     """
     if path.exists():
-        raise ConfigError(f"{path} exists already", hint="Give each backup a name of its own.")
+        raise ConfigError(f"{path} exists already", hint="Use a new file name for each backup.")
     cluster = parse_target(addresses)
     token = token_for(cluster, token_file)
     draft = path.with_name(f"{path.name}.unfinished")

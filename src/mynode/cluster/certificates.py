@@ -135,7 +135,7 @@ def _read_ca(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePrivate
 
 
 def _write(directory: Path, name: str, certificate: x509.Certificate, key: ec.EllipticCurvePrivateKey) -> int:
-    """Write both files. Those of a node or user are replaced, but those of a CA never."""
+    """Write both files. The files of a node or user are replaced; a CA's files never are."""
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     key_file, certificate_file = directory / f"{name}.key", directory / f"{name}.crt"
     if name == _CA and (key_file.exists() or certificate_file.exists()):

@@ -1,4 +1,4 @@
-"""`mynode cluster`: runs a cluster on this machine, and tells how to use it."""
+"""`mynode cluster`: runs a cluster on this machine, and prints how to use it."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def run_local_cluster(nodes: int, base_port: int, directory: Path, serve_console
 
 
 async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Address, _: Faults) -> None:
-    """Wait for a leader, then tell how to connect."""
+    """Wait for a leader, then print how to connect."""
     leader = None
     with trio.move_on_after(_PATIENCE_S):
         leader = await wait_for_leader(plan.addresses)

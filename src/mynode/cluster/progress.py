@@ -32,7 +32,7 @@ class Progress:
         self.bytes = 0
 
     def add(self, records: int, size: int) -> None:
-        """So many more records and bytes are done."""
+        """Add these records and bytes to the progress."""
         self.records += records
         self.bytes += size
         if monotonic() - self._shown_s >= self._interval_s:

@@ -61,7 +61,7 @@ _REFUSALS: Final[Mapping[str | None, bytes]] = {
     GRPC: goodbye(_ONLY_ENCRYPTED),
     HTTP: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n%s\n" % _ONLY_ENCRYPTED,
 }
-"""What clients without TLS get, if they need it. PostgreSQL's clients may still ask for it."""
+"""The replies to unencrypted clients when TLS is required. PostgreSQL's clients may still ask for it."""
 
 
 async def serve(

@@ -53,7 +53,7 @@ class Transaction:
     Attributes:
         view: the attribute is missing between `let_go_of_view` and `see`; the transaction can then only be proposed.
         version: the version of the view.
-        database: whose tables the names in its statements mean.
+        database: the database in which its statements look up names.
         take_id: returns an id for a new table or index; None: it comes from the catalog, and concurrent ones conflict.
     """
 

@@ -39,7 +39,7 @@ class NodeFaults:
     disk_is_full: bool = False
 
     def line(self) -> bytes:
-        """The line that tells a node."""
+        """The line that describes these faults to a node."""
         told = {"cut": sorted(self.cut), "delay_ms": self.delay_ms, "disk_is_full": self.disk_is_full}
         return json.dumps(told).encode() + b"\n"
 

@@ -448,13 +448,13 @@ class Node:
             if self.raft.known_members.value.index and sender not in self.raft.membership.members:
                 raise ProtocolViolationError(f"node {sender} is not a member, but expects another data directory here")
             self.displaced.set()
-            raise ShuttingDownError("the node is stopping: the cluster knows it with another data directory")
+            raise ShuttingDownError("the node is stopping: the cluster expects a different data directory")
         self._formats[sender] = hello.format
         if hello.sender:
             self._raft_inbox.post(PeerIntroduced(sender, hello.sender), leave=RAFT_RESERVED)
 
     def _all_read(self, format_: int) -> bool:
-        """Whether all members that this node has heard read this format. Others stop when they meet it."""
+        """Whether all members that this node has heard from can read this format. An older node would stop."""
         return all(self._formats.get(member, format_) >= format_ for member in self.raft.membership.members)
 
     def hung_up(self, sender: NodeId) -> None:

@@ -250,9 +250,9 @@ def encode_array(element_oid: int, encode: Callable[[Any], bytes]) -> Callable[[
         sizes, flat = dimensions(array), list(elements(array))
         parts = [_ARRAY_HEAD.pack(len(sizes), None in flat, element_oid)]
         parts += [_DIMENSION.pack(size, first_number(array)) for size in sizes]
-        for one in flat:
-            data = b"" if one is None else encode(one)
-            parts += (_INT32.pack(_NULL_LENGTH if one is None else len(data)), data)
+        for element in flat:
+            data = b"" if element is None else encode(element)
+            parts += (_INT32.pack(_NULL_LENGTH if element is None else len(data)), data)
         return b"".join(parts)
 
     return encode_all
@@ -291,4 +291,4 @@ def _shaped(flat: list[Any], sizes: list[int]) -> Value:
 
 
 def _wrong_size() -> Value:
-    raise InvalidBinaryRepresentationError("an array has not as many elements as its dimensions say")
+    raise InvalidBinaryRepresentationError("the number of array elements does not match the dimensions")

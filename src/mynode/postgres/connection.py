@@ -34,7 +34,7 @@ from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import oid_of, parameter, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
-from mynode.postgres.portals import Portal, Portals, Statement, quoted
+from mynode.postgres.portals import Portal, Portals, Statement
 from mynode.postgres.requests import (
     Bind,
     Close,
@@ -56,6 +56,7 @@ from mynode.postgres.requests import (
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.session.api import ColumnInfo, Completion, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import locate_statements
 
@@ -330,7 +331,7 @@ class PostgresConnection:
             return
         portal = self._portals.get(name)
         if portal is None:
-            cursor = await self._session.describe(f"FETCH FROM {quoted(name)}")  # SQL cursors are portals, too.
+            cursor = await self._session.describe(f"FETCH FROM {always_quoted(name)}")  # SQL cursors are portals, too.
             self._runner.tell_columns(cursor.columns or (), ())
         elif (
             isinstance(following := self._exchange.peek(), Execute)

@@ -33,7 +33,6 @@ _HEADER: Final = Struct("!11sii")
 _COUNT: Final = Struct("!h")
 _LENGTH: Final = Struct("!i")
 _END: Final = _COUNT.pack(-1)
-_OIDS: Final = 1 << 16
 
 _ESCAPED: Final = re.compile(rb"\\(?:([0-7]{1,3})|x([0-9A-Fa-f]{1,2})|([\0-\xff])|$)")
 _MEANT: Final = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}

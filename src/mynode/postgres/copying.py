@@ -28,6 +28,7 @@ from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, 
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
 
 ROWS_AT_ONCE: Final = 1_000
@@ -162,7 +163,7 @@ class _Insert:
         self._reader = reader_for(copy.options, self._names)
         self._oids = [oid_of(column.type_name) for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
-        identifiers = ", ".join(map(_quoted, self._names))
+        identifiers = ", ".join(map(always_quoted, self._names))
         self._sql = f"INSERT INTO {_table(copy)} ({identifiers}) OVERRIDING SYSTEM VALUE {_source(copy, columns)}"
         self._waiting: deque[tuple[Row, int]] = deque()
         self._waiting_bytes = 0
@@ -253,21 +254,21 @@ def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     values = ", ".join(
         f"${number}::{type_name_of(oid_of(column.type_name))}" for number, column in enumerate(columns, 1)
     )
-    names = ", ".join(_quoted(column.name) for column in columns)
-    row = f"(VALUES ({values})) AS {_quoted(copy.table.name if copy.table else '')} ({names})"
+    names = ", ".join(always_quoted(column.name) for column in columns)
+    row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"
     return f"SELECT * FROM {row} WHERE {copy.condition}"
 
 
-def _quoted(name: str) -> str:
-    return '"' + name.replace('"', '""') + '"'
-
-
 def _names(columns: Sequence[ast.Identifier]) -> str:
-    return ", ".join(_quoted(column.name) for column in columns)
+    return ", ".join(always_quoted(column.name) for column in columns)
 
 
 def _table(copy: ast.Copy) -> str:
     table = copy.table
     if table is None:
         raise AssertionError("a COPY of a query has no table")
-    return _quoted(table.name) if table.schema is None else f"{_quoted(table.schema)}.{_quoted(table.name)}"
+    return (
+        always_quoted(table.name)
+        if table.schema is None
+        else f"{always_quoted(table.schema)}.{always_quoted(table.name)}"
+    )

@@ -17,7 +17,7 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import KIB, MAX_KEPT_BYTES, MIB
 
 ENTRY_BYTES: Final = KIB
-"""What a statement or portal needs in addition to its text and parameters, about."""
+"""The approximate size of a statement or portal, without its text and parameters."""
 
 
 @dataclass(slots=True, eq=False)
@@ -36,7 +36,7 @@ class Share:
 
     @property
     def total_bytes(self) -> int:
-        """All of it."""
+        """The total."""
         return self.incomplete_bytes + self.named_bytes
 
 
@@ -59,7 +59,7 @@ class KeptMemory:
                 self._shares.discard(share)
         if scope.cancelled_caught:
             raise QueryMemoryError(
-                f"the clients of this node keep more than {self._limit_bytes // MIB} MiB, and this one keeps most",
+                f"the clients of this node keep more than {self._limit_bytes // MIB} MiB, and this one keeps the most",
                 hint="Close prepared statements that you no longer need, and send smaller requests.",
             )
 

@@ -32,6 +32,7 @@ from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.session import PostgresSession, first_word
 from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, TransactionStatus, TypeNames, check_columns
 from mynode.session.api import Portal as PortalRequest
+from mynode.sql.syntax.keywords import always_quoted
 
 AHEAD_AT_MOST: Final = SESSION_INBOX
 """With more, the session would refuse statements."""
@@ -60,7 +61,7 @@ class Statement:
 
     @property
     def kept_bytes(self) -> int:
-        """How much memory it takes, about."""
+        """Its approximate size in memory."""
         return ENTRY_BYTES + len(self.sql)
 
     @property
@@ -84,7 +85,7 @@ class Portal:
         rows: the encoded rows after the limit of the last Execute.
         completion: how the statement ended, after it has run.
         encoders: one for each column.
-        kept_bytes: how much memory the portal takes, about, without its rows.
+        kept_bytes: the portal's approximate size in memory, without its rows.
     """
 
     name: str
@@ -200,7 +201,7 @@ class Portals:
     async def close(self, portal: Portal) -> None:
         """Close the portal and its cursor. (The session replaces an unnamed cursor by the next one.)"""
         if portal.is_open and portal.name and self._session.status is TransactionStatus.OPEN:
-            await self._session.run(f"CLOSE {quoted(portal.name)}")
+            await self._session.run(f"CLOSE {always_quoted(portal.name)}")
 
     async def _receive(self, portal: Portal, max_rows: int, *, is_simple: bool) -> int:
         """Take the replies of the running statement, and send their rows up to the limit.
@@ -235,7 +236,10 @@ class Portals:
     def _encoded(self, portal: Portal, reply: StatementReply, *, is_simple: bool) -> list[bytes]:
         """The messages for the rows of a reply. An error here must not make a committed write look rolled back."""
         try:
-            if reply.columns is not None or (reply.is_final and portal.tells_columns):
+            if reply.rows and reply.columns is None and portal.tells_columns:  # `SELECT FROM t` has no columns.
+                portal.tells_columns = False
+                self._exchange.replies += replies.columns([])
+            elif reply.columns is not None or (reply.is_final and portal.tells_columns):
                 self._take_columns(portal, reply.columns or (), is_simple=is_simple)
             encoders = portal.encoders
             return [
@@ -266,8 +270,3 @@ def _without_portal(completion: Completion) -> Completion:
     """The completion after the last portion, as PostgreSQL reports it: `SELECT 5`."""
     word, _, count = completion.tag.partition(" ")
     return Completion(f"SELECT {count}", completion.rows_affected) if word == "PORTAL" else completion
-
-
-def quoted(name: str) -> str:
-    """The name in double quotes."""
-    return '"' + name.replace('"', '""') + '"'

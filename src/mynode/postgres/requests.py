@@ -34,8 +34,6 @@ PROTOCOL_3_0: Final = 196_608
 CANCEL: Final = 80_877_102
 TLS: Final = 80_877_103
 GSS: Final = 80_877_104
-OPENING_CODES: Final = frozenset((PROTOCOL_3_0, CANCEL, TLS, GSS))
-"""The second four bytes of connections with this protocol. There can also be other minor versions."""
 
 _INT16: Final = Struct("!h")
 _INT32: Final = Struct("!i")
@@ -198,7 +196,7 @@ Request: TypeAlias = (
 
 
 class SynchronizationLostError(ProtocolViolationError):
-    """Nothing that the client sends can be understood any more, so its connection ends."""
+    """The boundaries of the client's messages are lost, so its connection ends."""
 
 
 class RequestReader:

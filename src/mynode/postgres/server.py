@@ -32,6 +32,7 @@ from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.databases import ALSO_FIRST
 from mynode.session.api import ErrorInfo
+from mynode.sql.syntax.keywords import string_literal
 
 log = structlog.get_logger(__name__)
 
@@ -161,7 +162,7 @@ class PostgresServer:
         parameters = start.parameters
         await _enter(session, _database(parameters), parameters["user"])
         for name, value in _settings(parameters):
-            session.start(f"SET {_quoted(name)} TO {_literal(value)}", at_start=True)
+            session.start(f"SET {_quoted(name)} TO {string_literal(value)}", at_start=True)
             await session.next_reply()
         out = bytearray()
         extensions = [name for name in parameters if name.startswith("_pq_.")]
@@ -184,7 +185,7 @@ async def _enter(session: PostgresSession, database: str, user: str) -> None:
     if database in (FIRST_NAME, *ALSO_FIRST):
         return
     try:
-        await session.run(f"SET database TO {_literal(database)}")
+        await session.run(f"SET database TO {string_literal(database)}")
     except StatementFailed as failed:
         if database != user or failed.error.sqlstate != InvalidCatalogNameError.sqlstate:
             raise
@@ -242,7 +243,3 @@ def _settings(parameters: Mapping[str, str]) -> list[tuple[str, str]]:
 
 def _quoted(name: str) -> str:
     return ".".join(f'"{part.lower()}"' for part in name.replace('"', '""').split("."))
-
-
-def _literal(text: str) -> str:
-    return "'" + text.replace("'", "''") + "'"

@@ -113,7 +113,7 @@ class PostgresSession:
         return TransactionStatus.IDLE if self._is_implicit else self._status
 
     def news(self) -> Mapping[str, str]:
-        """The settings of which the client has not been told."""
+        """The settings that have changed since they were last reported to the client."""
         news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
         self._told = self._reported
         return news

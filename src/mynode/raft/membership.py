@@ -54,16 +54,16 @@ class ChangeRefusal(Enum):
     """Why a membership change was refused."""
 
     NOT_LEADER = "this node does not lead"
-    CHANGE_RUNNING = "the leader is new, hands over, or another change is not committed yet"
+    CHANGE_RUNNING = "the leader is new or is handing over, or another change is not committed yet"
     NOT_CAUGHT_UP = "the learner has not caught up"
-    UNHEALTHY = "too few of the remaining voters for a majority have answered lately"
+    UNHEALTHY = "fewer than a majority of the remaining voters have answered lately"
     MEMBER_ALREADY = "it is a member already"
     NOT_MEMBER = "it is not a member"
     NOT_LEARNER = "it is not a learner"
     LAST_VOTER = "it is the last voter"
     REMOVED_BEFORE = "a node with this id was removed, and ids are never reused"
     ADDRESS_TAKEN = "another member has this address"
-    TOO_MANY = "there are as many members as there may be"
+    TOO_MANY = "the cluster has the maximum number of members"
     OVERTAKEN = "another leader's entries took its place"
 
 
@@ -183,7 +183,7 @@ def _nodes(items: Iterable[object], incarnations: dict[NodeId, Incarnation]) -> 
                 if incarnation:
                     incarnations[node_id] = incarnation
             case _:
-                raise ProtocolViolationError("a configuration holds an item that is no node")
+                raise ProtocolViolationError("a configuration holds an item that is not a node")
     return _ascending(nodes)
 
 

@@ -13,7 +13,7 @@ from typing import Annotated, TypeAlias
 from msgspec import Meta
 
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, Natural, NodeId, ProposalId, Term
+from mynode.base.ids import LogIndex, Natural, ProposalId, Term
 from mynode.base.limits import MAX_TIME_MS
 
 
@@ -206,6 +206,3 @@ Message: TypeAlias = (
     | SnapshotResponse
     | Removed
 )
-
-PeerMessages: TypeAlias = tuple[NodeId, tuple[Message, ...]]
-"""A sender and its messages, in order."""

@@ -96,7 +96,7 @@ class Catalog:
         schemas: all that can have tables, by name.
         databases: all, by name.
         roles: all, by name.
-        derived: what others have made from it, each under a key of its own; it is freed with the catalog.
+        derived: a cache for data that other modules compute from this catalog.
     """
 
     version: CatalogVersion
@@ -123,7 +123,7 @@ class Catalog:
     def load(cls, source: ReadView | Transaction, database: DatabaseId = FIRST_DATABASE) -> Catalog:
         """The catalog as `source` sees it, including a transaction's own changes. This read enters no read set.
 
-        `database`: whose, of a view; a transaction has its own.
+        `database` applies only to a view; a transaction knows its database.
         """
         if isinstance(source, Transaction):
             view, database = source.view, source.database
@@ -203,9 +203,8 @@ class Catalog:
         return tuple(found[key] for key in sorted(found))
 
 
-def _sequences(relations: Iterable[Table | View | Sequence]) -> dict[RelationKey, Sequence]:
+def _sequences(relations: list[Table | View | Sequence]) -> dict[RelationKey, Sequence]:
     """All sequences by key. A column that is older than sequences has one that has no record."""
-    relations = list(relations)
     taken = {relation.key for relation in relations}
     of_columns = [
         column.sequence
@@ -214,7 +213,7 @@ def _sequences(relations: Iterable[Table | View | Sequence]) -> dict[RelationKey
         for column in relation.columns
         if column.sequence is not None and column.sequence.key not in taken
     ]
-    return {one.key: one for one in (*of_columns, *relations) if isinstance(one, Sequence)}
+    return {sequence.key: sequence for sequence in (*of_columns, *relations) if isinstance(sequence, Sequence)}
 
 
 def databases(source: ReadView | Transaction) -> dict[str, DatabaseId]:
@@ -387,7 +386,7 @@ def drop_table(transaction: Transaction, table: Table) -> None:
     for key in table.referenced_by:
         child = current_table(transaction, key)
         if child is not None and key != table.key:
-            kept = tuple(foreign_key for foreign_key in child.foreign_keys if foreign_key.table != table.key)
+            kept = tuple(foreign for foreign in child.foreign_keys if foreign.table != table.key)
             put_table(transaction, replace(child, foreign_keys=kept))
     drop_relation(transaction, table.key)
     discard(transaction, table, None)
@@ -419,7 +418,7 @@ def link(transaction: Transaction, key: RelationKey) -> None:
     scans = [transaction.scan(low, high) for low, high in _ranges_beside(key, transaction.database)]
     relations = [decode_relation(record) for _, record in chain.from_iterable(scans)]
     children = [relation for relation in relations if isinstance(relation, Table)]
-    referring = sorted(child.key for child in children if any(one.table == key for one in child.foreign_keys))
+    referring = sorted(child.key for child in children if any(foreign.table == key for foreign in child.foreign_keys))
     if tuple(referring) != table.referenced_by:
         put_table(transaction, replace(table, referenced_by=tuple(referring)))
 

@@ -340,7 +340,7 @@ _TYPE_NAMES: Final = {
     TIMESTAMP: "TIMESTAMP",
     TIMESTAMPTZ: "TIMESTAMP WITH TIME ZONE",
 }
-"""What records call types whose names are others elsewhere.
+"""The types that have a different name in catalog records.
 
 The first versions had integers of 64 bits only, as INTEGER, and floats of 64 bits only, as FLOAT. In records these
 names keep their meaning for ever, so that equal tables have equal records whatever version has made them.

@@ -1,4 +1,4 @@
-"""Numbers for sequences, and so for the columns that count by themselves (SERIAL, IDENTITY).
+"""Numbers for sequences, and so for the SERIAL and identity columns.
 
 A counter is a record of its own, outside of any table; see `mvcc.counters`. A node draws a block of numbers from the
 counter and hands them out from memory, so concurrent inserts do not conflict over it:
@@ -104,7 +104,7 @@ class Numbers:
 
         Raises:
             NumbersNeeded: there are none left. The execution ends, and the numbers that it has taken go back.
-            SequenceLimitError: the sequence has come to its end.
+            SequenceLimitError: the sequence is exhausted.
         """
         number = sequence.number(self._take(sequence.counter))
         if number is None:

@@ -43,7 +43,7 @@ def find_database(transaction: Transaction, name: str) -> DatabaseId:
     record = transaction.get(database_key(name))
     if record is None:
         raise InvalidCatalogNameError(
-            f'database "{name}" does not exist', hint=f'CREATE DATABASE makes one; "{FIRST_NAME}" is always there.'
+            f'database "{name}" does not exist', hint=f'Use CREATE DATABASE; "{FIRST_NAME}" is always there.'
         )
     found: DatabaseId = msgpack.unpackb(record)
     return found

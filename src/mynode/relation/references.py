@@ -56,7 +56,7 @@ class Reference:
 
     @property
     def subject(self) -> ErrorSubject:
-        """What the error of a row is about that violates the foreign key; the table is always the child."""
+        """The objects that a foreign key violation names. The table is always the child."""
         return ErrorSubject(self.child.table.name, constraint=self.foreign_key.name)
 
     def _unique_key(self) -> tuple[tuple[int, ...], IndexEntries | None]:

@@ -91,7 +91,7 @@ class Role:
         password: a verifier; see `base.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: it may do what the roles may in which it is a member. Otherwise, it must use SET ROLE.
-        defaults: of ALTER DEFAULT PRIVILEGES.
+        defaults: set by ALTER DEFAULT PRIVILEGES.
     """
 
     id: int
@@ -147,8 +147,8 @@ class Identity(NamedTuple):
 
     Attributes:
         login: the user whose password or certificate was checked.
-        user: that of SET SESSION AUTHORIZATION.
-        role: that of SET ROLE. Its privileges count.
+        user: set by SET SESSION AUTHORIZATION.
+        role: set by SET ROLE. Its privileges count.
     """
 
     login: str
@@ -157,7 +157,7 @@ class Identity(NamedTuple):
 
 
 FIRST_IDENTITY: Final = Identity(SUPERUSER, SUPERUSER, SUPERUSER)
-"""That of the superuser. There is only this object with these values, so a comparison with `is` recognizes it."""
+"""The superuser's identity. No other object has these values, so it can be compared with `is`."""
 _IDENTITY: Final[ContextVar[Identity]] = ContextVar("identity of the session", default=FIRST_IDENTITY)
 identity: Final = _IDENTITY.get
 """The identity with which the current statement runs."""

@@ -76,7 +76,7 @@ class Sequence(Frozen):
 
     @property
     def copy(self) -> Sequence:
-        """What a column has of the sequence."""
+        """The copy of the sequence that a column stores."""
         return replace(self, comment=None, owner=SUPERUSER_ID, grants=())
 
     @property
@@ -206,7 +206,7 @@ class ForeignKey(Frozen):
         referenced: the names of its columns. In some order, they are its primary key or a unique index.
         match_full: either all columns must be NULL, or none.
         deferrable: SET CONSTRAINTS may say that it counts only when the transaction ends.
-        deferred: it does so without being told.
+        deferred: the check is deferred by default.
     """
 
     name: str

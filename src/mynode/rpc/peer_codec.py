@@ -132,7 +132,7 @@ def _other_message(item: tuple[object, ...]) -> _OtherMessage:
             bool() as company,
             *more,
         ) if _is_in_range(number) and _is_in_range(version) and len(more) % 2 == 0:
-            numbers = tuple(one for one in more if isinstance(one, int))
+            numbers = tuple(item for item in more if isinstance(item, int))
             if len(numbers) == len(more):
                 return LaneResponse(number, LaneSettled(Committed(version, result, replayed), company, numbers))
         case (66, int() as number, str() as sqlstate, str() as text, bool() as had_company) if _is_in_range(number):

@@ -73,7 +73,7 @@ def _version_at(view: ReadView, when: ast.StringLiteral, now: datetime) -> Versi
         raise InvalidParameterValueError(f"{when.value} is in the future", position=when.position)
     version = version_at(view, time_ms)
     if version is None:
-        raise _too_old(when.value, "Nothing is kept of that time.", when.position)
+        raise _too_old(when.value, "No data from that time is kept.", when.position)
     return version
 
 

@@ -143,7 +143,7 @@ class ExplicitTransactions:
         if block is None and chains:
             raise NoActiveTransactionError("COMMIT AND CHAIN can only be used in transaction blocks")
         if block is None:
-            hint = "BEGIN starts one; it may have been lost since."
+            hint = "Start one with BEGIN. An earlier one may have been lost with its node."
             yield self._in_vain(request, "COMMIT", NoActiveTransactionError(_NOT_ACTIVE, hint=hint))
             return
         if block.status is TransactionStatus.FAILED:

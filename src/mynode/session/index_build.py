@@ -61,7 +61,7 @@ class IndexBuild:
         self._run: SortedRun | None = None
 
     def run(self) -> Steps[None]:
-        """Run until all entries are there, or until the statement must look again at what there is.
+        """Run until the index is complete, or until the statement must read the catalog again.
 
         Raises:
             UniqueViolationError: two rows have the same values. The index is dropped.

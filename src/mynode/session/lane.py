@@ -296,7 +296,7 @@ class Lane:
             return None
         except SqlError as error:
             return error
-        except Exception:  # One statement's fault is not the others': its session meets it too, and answers for it.
+        except Exception:  # The batch continues. The statement's session runs it again and reports the error.
             log.exception("internal error in the lane", sql=without_literals(request.sql))
             return None
         finally:

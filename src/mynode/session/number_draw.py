@@ -1,4 +1,4 @@
-"""Reserves numbers for columns that count by themselves (SERIAL, IDENTITY).
+"""Reserves numbers for SERIAL and identity columns.
 
 A node reserves a whole block at once, such as 33 to 64. Then its sessions insert rows with these numbers without a
 round trip each.

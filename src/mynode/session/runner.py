@@ -118,7 +118,7 @@ class Runner:
             before_commit(transaction, self._engine.catalog(transaction), schema)
 
     def draw_numbers(self, needed: NumbersNeeded) -> Steps[Version]:
-        """Reserve more numbers for a column that counts by itself. Returns the version with the reservation."""
+        """Reserve more numbers for an identity column. Returns the version with the reservation."""
         return (yield from self._draw.draw(needed, self._engine.numbers))
 
     def describe(
@@ -176,7 +176,7 @@ class Runner:
         return self._engine.parse(self.standing.state.text_of(call.name))
 
     def _context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
-        numbers = Numbers(self._engine.numbers, self.standing.last_numbers)  # those of a run that breaks off go back
+        numbers = Numbers(self._engine.numbers, self.standing.last_numbers)  # an aborted run gives its numbers back
         block = self.standing.block
         shares_ids = self.standing.temporary is None and transaction.database == FIRST_DATABASE
         transaction.take_id = None if shares_ids else numbers.take_id
@@ -246,7 +246,7 @@ class Runner:
         now: datetime,
         passed_over: frozenset[bytes],
     ) -> tuple[tuple[ColumnInfo, ...], list[Row]]:
-        """All rows of a query at once, but for those that it passes over. Raises its `SqlError`, `QueryMemoryError`."""
+        """All rows of a query at once, except the skipped ones. Raises its `SqlError`, `QueryMemoryError`."""
         prepared = self._prepared(request, parsed, transaction)
         context = self._context(transaction, request.parameters, now)
         context.passed_over = passed_over

@@ -170,7 +170,7 @@ class Settings:
     def wanted(self, notices: tuple[Notice, ...]) -> tuple[Notice, ...]:
         """Those of the notices that are severe enough for the session's `client_min_messages`."""
         least = _MESSAGE_LEVELS.index(self.get("client_min_messages"))
-        return tuple(one for one in notices if _MESSAGE_LEVELS.index(one.severity.lower()) >= least)
+        return tuple(notice for notice in notices if _MESSAGE_LEVELS.index(notice.severity.lower()) >= least)
 
     @property
     def is_tracing(self) -> bool:
@@ -349,48 +349,48 @@ def _only(shown: str, *known: str) -> Callable[[str, str], str]:
 
 _MESSAGE_LEVELS: Final = ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error")
 _ISOLATION_LEVELS: Final = ("serializable", "repeatable read", "read committed", "read uncommitted")
-_OF_APPLICATIONS: Final = Setting("", "An application's own.", _any_text)
+_OF_APPLICATIONS: Final = Setting("", "Defined by the application.", _any_text)
 
 SETTINGS: Final[Mapping[str, Setting]] = {
     "application_name": Setting("", "The application's name.", _any_text),
     "bytea_output": Setting("hex", "How BYTEA is shown as text.", _only("hex")),
-    "check_function_bodies": Setting("on", "Of no effect: there are no functions to define.", _boolean),
+    "check_function_bodies": Setting("on", "Has no effect: there are no functions to define.", _boolean),
     "client_encoding": Setting("UTF8", "The client's character set.", _encoding),
     "client_min_messages": Setting(
         "notice",
-        "The least of the notices that the client gets.",
+        "The lowest severity of notices that are sent to the client.",
         _one_of(*_MESSAGE_LEVELS),
     ),
     "copy_from_atomic_enabled": Setting(
-        "on", "A COPY FROM outside of a transaction is one; off: it is committed in parts, however long.", _boolean
+        "on", "Whether COPY FROM is one transaction. If off, it commits in parts and has no size limit.", _boolean
     ),
-    DATABASE: Setting(FIRST_NAME, "The database whose tables statements mean.", _any_text),
+    DATABASE: Setting(FIRST_NAME, "The database in which statements run.", _any_text),
     "datestyle": Setting("ISO, MDY", "How dates are shown.", _only("ISO, MDY", "ISO", "ISO, YMD", "ISO, DMY")),
-    "default_table_access_method": Setting("heap", "How tables are kept; there is one way.", _only("heap")),
-    "default_tablespace": Setting("", "Where tables are kept; there is one place.", _only("", "pg_default")),
+    "default_table_access_method": Setting("heap", "How tables are stored; always heap.", _only("heap")),
+    "default_tablespace": Setting("", "Where tables are stored; always the default.", _only("", "pg_default")),
     "default_transaction_isolation": Setting(
         "serializable",
-        "The isolation of new transactions; any level asked for is the strongest.",
+        "The isolation of new transactions; always serializable.",
         _one_of(*_ISOLATION_LEVELS, shown="serializable"),
     ),
-    "escape_string_warning": Setting("on", "Of no effect: there are no such warnings.", _boolean),
+    "escape_string_warning": Setting("on", "Has no effect: there are no such warnings.", _boolean),
     "extra_float_digits": Setting(
         "1", "Floats are shown exactly, with the fewest digits.", _one_of("0", "1", "2", "3", shown="1")
     ),
     HISTORY_RETENTION: Setting(
-        str(RETENTION_ENTRIES), "Entries of the log for which the past is kept; ALTER SYSTEM sets it for all nodes."
+        str(RETENTION_ENTRIES), "For how many log entries old versions are kept; set by ALTER SYSTEM."
     ),
     "idle_in_transaction_session_timeout": Setting(
         "0",
-        "A transaction idle for so long is rolled back; 0: only if it has written, as the node is configured.",
+        "Rolls back a transaction that is idle this long. With 0, the node's limit for writers applies.",
         _duration,
     ),
     "intervalstyle": Setting("postgres", "How intervals are shown.", _one_of(*STYLES)),
-    "jit": Setting("off", "Of no effect: SQL is always compiled.", _boolean),
+    "jit": Setting("off", "Has no effect: SQL is always compiled.", _boolean),
     "lock_timeout": Setting("0", "How long FOR UPDATE waits for rows that others claimed; 0: no limit.", _duration),
-    "max_index_keys": Setting("32", "Columns that clients expect in an index at most; there may be more."),
-    "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "Bytes of the longest name."),
-    "row_security": Setting("on", "Of no effect: there are no policies.", _boolean),
+    "max_index_keys": Setting("32", "The limit of index columns that is reported to clients."),
+    "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "The maximum length of a name, in bytes."),
+    "row_security": Setting("on", "Has no effect: there are no policies.", _boolean),
     ROLE: Setting(NO_ROLE, "The role whose privileges count instead of the user's; SET ROLE.", _any_text),
     SEARCH_PATH: Setting(
         DEFAULT_PATH,
@@ -398,23 +398,23 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         _search_path,
     ),
     "server_encoding": Setting("UTF8", "The database's character set."),
-    "server_version": Setting(SERVER_VERSION, "The version of PostgreSQL that clients find here, and MyNode's."),
-    "server_version_num": Setting(str(POSTGRESQL_VERSION_NUMBER), "The same as a number."),
+    "server_version": Setting(SERVER_VERSION, "The compatible PostgreSQL version, and MyNode's version."),
+    "server_version_num": Setting(str(POSTGRESQL_VERSION_NUMBER), "The PostgreSQL version as a number."),
     AUTHORIZATION: Setting(SUPERUSER, "The user of the session; a superuser can change it.", _any_text),
-    "standard_conforming_strings": Setting("on", "A backslash in '...' is one.", _only("on", "true", "1", "yes")),
+    "standard_conforming_strings": Setting("on", "Backslashes in '...' are literal.", _only("on", "true", "1", "yes")),
     "statement_timeout": Setting(
         "0", "A statement that takes longer is cancelled; 0: no limit. Until it is set, the client decides.", _duration
     ),
-    "synchronize_seqscans": Setting("on", "Of no effect: a scan always begins at the first row.", _boolean),
-    "synchronous_commit": Setting("on", "A majority has always stored what is committed.", _only("on")),
+    "synchronize_seqscans": Setting("on", "Has no effect: a scan always begins at the first row.", _boolean),
+    "synchronous_commit": Setting("on", "Commits always wait for a majority of the disks.", _only("on")),
     "timezone": Setting("UTC", "The time zone in which dates and times are read and shown.", _time_zone),
     TRACING: Setting("off", "Trace statements, for SHOW TRACE.", _boolean),
     "transaction_isolation": Setting(
         "serializable",
-        "The isolation of this transaction; any level asked for is the strongest.",
+        "The isolation of this transaction; always serializable.",
         _one_of(*_ISOLATION_LEVELS, shown="serializable"),
     ),
     "transaction_timeout": Setting("0", "Not supported: only 0.", _only("0")),
-    "transaction_read_only": Setting("off", "Whether this transaction is READ ONLY; BEGIN says so."),
-    "xmloption": Setting("content", "Of no effect: there is no XML.", _only("content", "document")),
+    "transaction_read_only": Setting("off", "Whether this transaction is READ ONLY."),
+    "xmloption": Setting("content", "Has no effect: there is no XML.", _only("content", "document")),
 }

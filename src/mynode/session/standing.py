@@ -118,7 +118,7 @@ class Standings:
 
 @dataclass(slots=True)
 class Activity:
-    """What a session does, for other sessions.
+    """A session's current statement, as other sessions see it.
 
     Attributes:
         sql: the running statement, or the last one.

@@ -93,7 +93,7 @@ class WriteResult(Frozen):
         if self.rows and len(encode_result(self)) > MAX_STORED_RESULT_BYTES:
             raise ProgramLimitExceededError(
                 f"the rows returned are over the limit of {MAX_STORED_RESULT_BYTES} bytes",
-                hint="Let the statement return less, or run it in a transaction.",
+                hint="Return fewer rows, or run it in a transaction.",
             )
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from mynode.client.result import Result
 from mynode.client.session import Session
+from mynode.sql.syntax.keywords import quoted
 
 MAX_TABLES_COMPLETED = 200
 """Completion knows the columns of this many tables at most, since each table takes a statement."""
@@ -93,9 +94,3 @@ async def load_names(session: Session) -> Names:
         rows = (await describe_table(session, table)).rows
         columns[table] = tuple(quoted(str(row[0])) for row in rows)
     return Names(columns)
-
-
-def quoted(name: str) -> str:
-    """The name as SQL needs it: in double quotes, unless it is a simple lower-case name."""
-    is_plain = name.isascii() and name.isidentifier() and name == name.lower()
-    return name if is_plain else '"' + name.replace('"', '""') + '"'

@@ -1,4 +1,4 @@
-"""COPY in the shell. The node of a MyNode client knows no COPY, so the shell makes statements with parameters of it."""
+"""COPY in the shell. MyNode's own protocol has no COPY, so the shell turns it into statements with parameters."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
 from mynode.postgres.copying import is_copy
 from mynode.postgres.formats import text_of
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
-from mynode.shell.catalog import quoted
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.types import Value
@@ -127,7 +127,7 @@ class Incoming:
     async def begin(cls, session: Session, copy: ast.Copy) -> Incoming:
         """Prepare for the data. Raises the error of a table or column that does not exist."""
         if copy.options.format is ast.CopyFormat.BINARY:
-            raise ConfigError("the shell copies no binary data", hint="Use the format text or csv.")
+            raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
         described = await session.execute(f"SELECT {_names(copy) or '*'} FROM {_table(copy)} LIMIT 0")
         incoming = cls(session, copy, [column.name for column in described.columns])
         if incoming._is_own_transaction:

@@ -55,7 +55,7 @@ class _Table(Frozen):
     """As SQL needs it."""
     file_name: str
     columns: list[str]
-    """Those that are not generated."""
+    """The columns that are not generated."""
     create: str
     after: list[str]
     """Statements for the time when all tables have their rows."""

@@ -111,7 +111,7 @@ class SqlEngine:
         without_rule: a rule of the optimizer to leave out, for tests.
 
     Attributes:
-        numbers: the numbers that the node has reserved for columns that count by themselves.
+        numbers: the numbers that the node has reserved for identity columns.
     """
 
     def __init__(
@@ -340,7 +340,7 @@ class ParsedStatement:
         is_read_only: whether it cannot change data.
         control: the tree, if the statement is about the transaction or the session, like COMMIT or SET. It then has no
             plan.
-        general: the statement with parameters instead of literals. If it is there, `ast` is its tree.
+        general: the statement with parameters instead of literals. If given, `ast` is its tree.
     """
 
     text: str
@@ -466,7 +466,9 @@ def _result_columns(node: plan.Plan) -> tuple[ColumnInfo, ...]:
     match node:
         case plan.Select():
             types = types_of_columns(node.input)
-            return tuple(map(ColumnInfo, (column.name for column in node.input.columns), (one.name for one in types)))
+            return tuple(
+                map(ColumnInfo, (column.name for column in node.input.columns), (type_.name for type_ in types))
+            )
         case plan.Insert() | plan.Update() | plan.Delete():
             return () if node.returning is None else _column_infos(node.returning.columns)
         case plan.WithChanges(statement=statement):

@@ -129,7 +129,7 @@ class NodeClock:
         return self._counted_s + self.rate * (trio.current_time() - self._since_s)
 
     async def sleep(self, seconds: float) -> None:
-        """Sleep for so many seconds of this clock, and while the node is paused."""
+        """Sleep for this many seconds of this clock, and while the node is paused."""
         await trio.sleep(seconds / self.rate)
         await self.network.wait_while_paused(self.node_id)
 

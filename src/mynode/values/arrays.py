@@ -201,13 +201,13 @@ def _parsed(text: str, start: int, parse_element: Callable[[str], Value]) -> Arr
         elif symbol == "," and not is_due:
             is_due = True
         elif symbol == "}" and waiting and (not is_due or not waiting[-1]):
-            made = _closed(waiting.pop())
+            finished = _closed(waiting.pop())
             is_due = False
             if not waiting:
                 if text[start:].strip():
                     raise _MalformedError("Junk after closing right brace.")
-                return made
-            waiting[-1].append(made)
+                return finished
+            waiting[-1].append(finished)
         elif symbol is None and is_due and waiting:
             waiting[-1].append(_element(quoted, plain, parse_element))
             is_due = False

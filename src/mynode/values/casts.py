@@ -200,7 +200,7 @@ _TO_TEXTS: Final[dict[SqlType, Converter]] = {
     NAME: lambda value: to_name(format_text(value)),
     CHAR_BYTE: lambda value: to_char_byte(format_text(value)),
 }
-"""To the types of which not every text is a value."""
+"""The converters to text types that restrict their values."""
 
 
 def _needs_catalog(value: Value) -> Value:

@@ -195,7 +195,7 @@ class _WrongForm(Exception):
     """The text is not a date or time."""
 
 
-# What the fields so far have said; none says it again.
+# The parts that earlier fields have set. No part may be set twice.
 _YEAR: Final = 1
 _MONTH: Final = 2
 _DAY: Final = 4

@@ -169,15 +169,15 @@ def fold(
             found, key = [], ""
             continue
         if token == "]":
-            made = array([value for _, value in with_pauses(found)])
+            folded = array([value for _, value in with_pauses(found)])
         elif token == "}":
-            made = object_(found)
+            folded = object_(found)
         else:
-            made = scalar(token)
+            folded = scalar(token)
         if token in "]}":
             empty(found)
             found, key = waiting.pop()
-        found.append((key, made))
+        found.append((key, folded))
         key = ""
     return found[0][1]
 

@@ -43,7 +43,7 @@ A column of an index can also have a descending order, and its NULLs first or la
 Without the 0x01, an inverted encoding could be a prefix of another one. Then this would come after it, not before.
 
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
-above all keys that begin with `prefix`. UTF-8 has the order of the code points.
+above all keys that begin with `prefix`. UTF-8 has the order of the code points. Keys are never decoded.
 """
 
 from __future__ import annotations
@@ -54,24 +54,21 @@ from collections.abc import Callable, Iterable
 from datetime import date, datetime, time
 from decimal import Decimal
 from struct import Struct
-from typing import Final, TypeAlias
+from typing import Final
 
 from mynode.base.invariant import unreachable
 from mynode.values.datetimes import (
     MICROSECOND,
     SECOND,
     ZonedTime,
-    after_midnight,
-    from_microseconds,
     microseconds_of,
     since_midnight,
-    with_offset,
 )
 from mynode.values.documents import Jsonb
 from mynode.values.inet import Inet
 from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
-from mynode.values.numeric_keys import INVERTED, decode_numeric, encode_numeric
-from mynode.values.types import Row, Value
+from mynode.values.numeric_keys import INVERTED, encode_numeric
+from mynode.values.types import Value
 
 FALSE_TAG: Final = 0x10
 TRUE_TAG: Final = 0x11
@@ -99,7 +96,6 @@ _ALL_BITS: Final = 2**64 - 1
 _TAGGED_WORD: Final = Struct(">BQ")
 _WORD: Final = Struct(">Q")
 _FLOAT: Final = Struct(">d")
-_WORD_END: Final = 9
 
 _NULL_BEFORE_ALL: Final = b"\x01"
 _VALUE_END: Final = b"\x01"
@@ -117,11 +113,8 @@ _ARRAY_END: Final = 0x02
 """This is below all tags, so that an array comes before longer ones that begin with it."""
 
 _TAGGED_DAY: Final = Struct(">BI")
-_DAY_END: Final = 5
-_UUID_END: Final = 17
 _TAGGED_ZONED_TIME: Final = Struct(">BQI")
 _TAGGED_INTERVAL: Final = Struct(">BIQ")
-_TWO_PARTS_END: Final = 13
 _OFFSET_32: Final = 2**31
 
 
@@ -192,117 +185,8 @@ def column_encoder(*, descending: bool, nulls_first: bool) -> Callable[[Value], 
     return lambda value: null if value is None else encode(value)
 
 
-def decode_key(key: bytes, start: int = 0) -> Row:
-    """The values that are encoded in `key` from byte `start` on.
-
-    They are equal to the original ones, but -0.0 becomes 0.0, and 1.00 becomes 1.0. A JSONB cannot be decoded.
-    """
-    values: list[Value] = []
-    while start < len(key):
-        value, start = _decode_value(key, start)
-        values.append(value)
-    return tuple(values)
-
-
 def _encode_float(value: float) -> bytes:
     if value != value:
         value = math.nan
     bits = _WORD.unpack(_FLOAT.pack(value + 0.0))[0]  # -0.0 + 0.0 is 0.0
     return _TAGGED_WORD.pack(FLOAT_TAG, bits ^ (_ALL_BITS if bits & _SIGN else _SIGN))
-
-
-def _decode_numeric(key: bytes, start: int) -> tuple[Value, int]:
-    return decode_numeric(key, start + 1)
-
-
-def _decode_integer(key: bytes, start: int) -> tuple[Value, int]:
-    return _TAGGED_WORD.unpack_from(key, start)[1] - INTEGER_OFFSET, start + _WORD_END
-
-
-def _decode_float(key: bytes, start: int) -> tuple[Value, int]:
-    bits = _TAGGED_WORD.unpack_from(key, start)[1]
-    bits ^= _SIGN if bits & _SIGN else _ALL_BITS
-    return _FLOAT.unpack(_WORD.pack(bits))[0], start + _WORD_END
-
-
-def _decode_bytes(key: bytes, start: int) -> tuple[bytes, int]:
-    end = key.index(b"\0", start)
-    while key[end + 1 : end + 2] == b"\xff":
-        end = key.index(b"\0", end + 1)
-    return key[start + 1 : end].replace(b"\0\xff", b"\0"), end + 1
-
-
-def _decode_text(key: bytes, start: int) -> tuple[Value, int]:
-    encoded, end = _decode_bytes(key, start)
-    return encoded.decode(), end
-
-
-def _decode_date(key: bytes, start: int) -> tuple[Value, int]:
-    return date.fromordinal(_TAGGED_DAY.unpack_from(key, start)[1]), start + _DAY_END
-
-
-def _decode_timestamp(key: bytes, start: int) -> tuple[Value, int]:
-    tag, count = _TAGGED_WORD.unpack_from(key, start)
-    return from_microseconds(count - INTEGER_OFFSET, aware=tag == TIMESTAMPTZ_TAG), start + _WORD_END
-
-
-def _decode_time(key: bytes, start: int) -> tuple[Value, int]:
-    return after_midnight(_TAGGED_WORD.unpack_from(key, start)[1] * MICROSECOND), start + _WORD_END
-
-
-def _decode_zoned_time(key: bytes, start: int) -> tuple[Value, int]:
-    _, moment, seconds = _TAGGED_ZONED_TIME.unpack_from(key, start)
-    east = (_OFFSET_32 - seconds) * SECOND
-    return with_offset(after_midnight((moment - INTEGER_OFFSET) * MICROSECOND + east), east), start + _TWO_PARTS_END
-
-
-def _decode_interval(key: bytes, start: int) -> tuple[Value, int]:
-    """An equal interval: one of days instead of months."""
-    _, days, microseconds = _TAGGED_INTERVAL.unpack_from(key, start)
-    return Interval(0, days - _OFFSET_32, microseconds), start + _TWO_PARTS_END
-
-
-def _decode_inet(key: bytes, start: int) -> tuple[Value, int]:
-    size = key[start + 1]
-    address = start + 3 + size
-    return Inet.of(key[address : address + size], key[address - 1]), address + size
-
-
-def _decode_array(key: bytes, start: int) -> tuple[Value, int]:
-    found: list[Value] = []
-    start += 1
-    while key[start] != _ARRAY_END:
-        value, start = _decode_value(key, start)
-        found.append(value)
-    return tuple(found), start + 1
-
-
-_Decoder: TypeAlias = Callable[[bytes, int], tuple[Value, int]]
-
-_DECODERS: Final[dict[int, _Decoder]] = {
-    FALSE_TAG: lambda _, start: (False, start + 1),
-    TRUE_TAG: lambda _, start: (True, start + 1),
-    INTEGER_TAG: _decode_integer,
-    FLOAT_TAG: _decode_float,
-    NUMERIC_TAG: _decode_numeric,
-    TEXT_TAG: _decode_text,
-    BYTEA_TAG: _decode_bytes,
-    DATE_TAG: _decode_date,
-    TIMESTAMP_TAG: _decode_timestamp,
-    TIMESTAMPTZ_TAG: _decode_timestamp,
-    UUID_TAG: lambda key, start: (uuid.UUID(bytes=key[start + 1 : start + _UUID_END]), start + _UUID_END),
-    ARRAY_TAG: _decode_array,
-    TIME_TAG: _decode_time,
-    TIMETZ_TAG: _decode_zoned_time,
-    INTERVAL_TAG: _decode_interval,
-    INET_TAG: _decode_inet,
-    NULL_TAG: lambda _, start: (None, start + 1),
-}
-"""For each tag, a function that returns the value at an offset in the key, and the offset after it."""
-
-
-def _decode_value(key: bytes, start: int) -> tuple[Value, int]:
-    decode = _DECODERS.get(key[start])
-    if decode is None:
-        unreachable(f"no value has the key tag {key[start]:#04x}")
-    return decode(key, start)

@@ -118,7 +118,7 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return value.name
         case Record():
             return format_text(value)
-    raise TypeError(f"{type(value).__name__} is no SQL value")
+    raise TypeError(f"{type(value).__name__} is not a SQL value")
 
 
 class _Packers(threading.local):
@@ -167,4 +167,4 @@ def unpack_value(code: int, data: bytes) -> Value:
             return Interval(*_INTERVAL.unpack(data))
     except (OverflowError, ValueError, DatetimeOverflowError):
         raise ValueError("a time is out of range") from None
-    raise ValueError(f"an extension value of code {code} is no SQL value")
+    raise ValueError(f"an extension value of code {code} is not a SQL value")

@@ -149,7 +149,7 @@ def _upper(text: str) -> str:
 @lru_cache(4_096)
 def upper_character(character: str) -> str:
     """The capital letter, if it is one character; otherwise the character itself."""
-    return next((one for one in (character.upper(), character.title()) if len(one) == 1), character)
+    return next((capital for capital in (character.upper(), character.title()) if len(capital) == 1), character)
 
 
 def strip(text: str, characters: str = " ", *, start: bool = True, end: bool = True) -> str:

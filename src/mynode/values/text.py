@@ -290,7 +290,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     NAME: to_name,
     CHAR_BYTE: to_char_byte,
 }
-"""Each gives None for what has not the form of its type. Those of times also take the time. TEXT is the text itself."""
+"""Each parser returns None for invalid text. Parsers of times also take the current time. TEXT needs no parser."""
 
 
 def _too_long(text: str, target: SqlType) -> SqlError:

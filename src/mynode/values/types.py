@@ -257,7 +257,7 @@ STORED_TYPES: Final = (
 )
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
 COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in (JSON, JSONPATH))
-"""Those for which `is_comparable` is true."""
+"""The types for which `is_comparable` is true."""
 
 
 @lru_cache(_KEPT_RECORDS)
@@ -286,7 +286,7 @@ def is_stored(type_: SqlType) -> bool:
 
 
 def is_comparable(type_: SqlType) -> bool:
-    """Whether the values have an order, and can be equal. Those of JSON are texts with spaces of their own."""
+    """Whether values of this type can be compared and sorted. As in PostgreSQL, JSON values cannot."""
     value = (type_.element or type_).base
     return value not in (JSON, JSONPATH) and all(is_comparable(entry) for _, entry in value.fields)
 
@@ -494,11 +494,11 @@ class WideInteger(int):
 @cache
 def _class_of_arrays(element: type) -> type:
     """The class that represents arrays of such elements in `python_types`. No value has it."""
-    made = type(f"ArrayOf{element.__name__}", (tuple,), {"__slots__": ()})
+    array_class = type(f"ArrayOf{element.__name__}", (tuple,), {"__slots__": ()})
     found = _TYPES_OF_PYTHON.get(element)
     if found is not None:
-        _TYPES_OF_PYTHON[made] = _ARRAYS[found]
-    return made
+        _TYPES_OF_PYTHON[array_class] = _ARRAYS[found]
+    return array_class
 
 
 _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
@@ -523,9 +523,9 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
 
 
 def python_types(values: Sequence[Value]) -> tuple[type, ...]:
-    """The Python types of the values: of datetimes by whether they have a time zone, of ints by whether they are wide.
+    """The Python types of the values, with separate classes for aware datetimes and for wide integers.
 
-    A tuple is told by what is in it. Raises `DatatypeMismatchError` for one of different things.
+    The class of a tuple depends on its elements. Raises `DatatypeMismatchError` if their types differ.
 
     So a number that is sent as a parameter has the type that it has as a literal.
     """
@@ -561,7 +561,7 @@ def _type_of_elements(array: tuple[Value, ...]) -> type:
         if types <= {wide, *others}:
             return wide
     names = ", ".join(sorted(type_.__name__ for type_ in types))
-    raise DatatypeMismatchError(f"the elements of an array are of one type, not of {names}")
+    raise DatatypeMismatchError(f"the elements of an array must have the same type, but have {names}")
 
 
 def type_of_python(python_type: type) -> SqlType | None:

@@ -16,7 +16,7 @@ from mynode.bench.workload import VerificationError, Workload, WriteWorkload
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.client.session import Session
-from mynode.testing.fake_nodes import FakeCluster
+from tests.support.fake_nodes import FakeCluster
 
 
 class Scripted(Workload):

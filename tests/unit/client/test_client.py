@@ -23,7 +23,7 @@ from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.raft.effects import Role
 from mynode.session.api import CloseRequest
-from mynode.testing.fake_nodes import FakeCluster, Fault
+from tests.support.fake_nodes import FakeCluster, Fault
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from mynode.base.errors import ConnectionFailedError
 from mynode.client.link import FRAME_BYTES, Link
 from mynode.client.options import ClientOptions
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest
-from mynode.testing.fake_nodes import FakeCluster, FakeNode
+from tests.support.fake_nodes import FakeCluster, FakeNode
 
 FIRST, SECOND = b"1" * 16, b"2" * 16
 

@@ -14,7 +14,7 @@ from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions, Spread
 from mynode.client.transport import Transport
 from mynode.session.api import KnownMembers
-from mynode.testing.fake_nodes import FakeCluster, FakeNode, FakeStream
+from tests.support.fake_nodes import FakeCluster, FakeNode, FakeStream
 
 
 def connect(

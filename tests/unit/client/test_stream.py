@@ -13,7 +13,7 @@ from mynode.base.sql_errors import SqlSyntaxError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.session.api import Row
-from mynode.testing.fake_nodes import ROWS_PER_PART, FakeCluster
+from tests.support.fake_nodes import ROWS_PER_PART, FakeCluster
 
 
 async def test_gives_batches_and_then_the_tag() -> None:

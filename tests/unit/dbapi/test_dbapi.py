@@ -20,7 +20,7 @@ from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.dbapi.connection import Connection, open_connection
 from mynode.session.api import StatementRequest
-from mynode.testing.fake_nodes import FakeCluster
+from tests.support.fake_nodes import FakeCluster
 
 OPTIONS = ClientOptions(timeout=20)
 
@@ -330,7 +330,7 @@ def test_an_open_connection_does_not_hold_up_the_interpreter(ending: str, code: 
 from mynode.base.errors import InvariantViolation
 from mynode.client.client import Client, open_client
 from mynode.dbapi.connection import open_connection
-from mynode.testing.fake_nodes import FakeCluster
+from tests.support.fake_nodes import FakeCluster
 connection = open_connection(lambda: open_client(FakeCluster(1).nodes), autocommit=True)
 connection.cursor().execute("SELECT 1")
 {ending}

@@ -4,8 +4,9 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from mynode.shell.catalog import Names, quoted
+from mynode.shell.catalog import Names
 from mynode.shell.completion import SqlCompleter
+from mynode.sql.syntax.keywords import quoted
 
 NAMES = Names({"accounts": ("id", "balance"), "owners": ("id", "name"), '"Odd"': ("x",)})
 

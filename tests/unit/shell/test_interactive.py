@@ -23,7 +23,7 @@ from mynode.shell.catalog import Names
 from mynode.shell.interactive import Prompt, run_interactive
 from mynode.shell.printer import Printer
 from mynode.shell.shell import Shell
-from mynode.testing.fake_nodes import FakeCluster
+from tests.support.fake_nodes import FakeCluster
 
 
 @pytest.fixture

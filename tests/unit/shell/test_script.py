@@ -20,7 +20,7 @@ from mynode.shell.printer import Printer
 from mynode.shell.script import ScriptCutter, run_script
 from mynode.shell.shell import Shell
 from mynode.shell.text_reader import TextReader
-from mynode.testing.fake_nodes import FakeCluster
+from tests.support.fake_nodes import FakeCluster
 
 
 class Run:

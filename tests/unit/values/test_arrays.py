@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTextRepresentationError
 from mynode.values.arrays import Array, Vector
 from mynode.values.compare import order_key
-from mynode.values.key_codec import decode_key, encode_value
+from mynode.values.key_codec import encode_value
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import INT2VECTOR, INTEGER, TEXT_ARRAY, SqlType, array_of
 
@@ -26,7 +26,7 @@ def test_texts_read_back(array: Array) -> None:
 @given(ARRAYS, ARRAYS)
 def test_keys_are_ordered_as_arrays(left: Array, right: Array) -> None:
     assert (encode_value(left) < encode_value(right)) == (order_key(left) < order_key(right))
-    assert decode_key(encode_value(left)) == (left,)
+    assert (encode_value(left) == encode_value(right)) == (left == right)
 
 
 @pytest.mark.parametrize(

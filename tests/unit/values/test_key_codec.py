@@ -10,7 +10,7 @@ from typing import cast
 import pytest
 
 from mynode.base.errors import InvariantViolation
-from mynode.values.key_codec import decode_key, encode_key, encode_value
+from mynode.values.key_codec import encode_key, encode_value
 from mynode.values.types import Value
 
 
@@ -63,11 +63,8 @@ def test_every_nan_is_one() -> None:
 
 def test_several_values() -> None:
     assert encode_key((1, "a", None)) == encode_value(1) + encode_value("a") + encode_value(None)
-    assert decode_key(b"??" + encode_key((1, "a", None, True)), 2) == (1, "a", None, True)
 
 
 def test_what_is_no_key() -> None:
     with pytest.raises(InvariantViolation):
         encode_value(cast(Value, ["a", "list"]))
-    with pytest.raises(InvariantViolation):
-        decode_key(b"\x99")

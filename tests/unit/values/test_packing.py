@@ -55,7 +55,7 @@ def test_there_is_no_minus_zero() -> None:
     ],
 )
 def test_what_is_no_value(code: int, data: bytes) -> None:
-    with pytest.raises(ValueError, match=r"is no SQL value|out of range"):
+    with pytest.raises(ValueError, match=r"is not a SQL value|out of range"):
         unpack_value(code, data)
 
 

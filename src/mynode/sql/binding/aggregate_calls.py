@@ -90,8 +90,10 @@ def _distinct_in_order(call: AggregateCall, arguments: Sequence[Expression], nod
     if not call.aggregate.keeps_values:
         return call
     named = [key.value for key in call.order]
-    rest = [one for one in arguments if one not in named and not isinstance(one, Constant)]
-    return replace(call, order=(*call.order, *(SortKey(one, descending=False, nulls_first=False) for one in rest)))
+    rest = [argument for argument in arguments if argument not in named and not isinstance(argument, Constant)]
+    return replace(
+        call, order=(*call.order, *(SortKey(argument, descending=False, nulls_first=False) for argument in rest))
+    )
 
 
 def check_plain_call(node: ast.FunctionCall) -> None:

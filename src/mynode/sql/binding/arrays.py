@@ -85,7 +85,7 @@ def element_or_slice(
         pair: tuple[Expression, ...] = (low or _LEAST, high or _GREATEST)
         if not part.is_slice:
             pair = (_FIRST, low or _FIRST) if is_slice else (low or _FIRST,)
-        subscripts += [calls.coerced(one, INTEGER, CastLevel.ASSIGNMENT, node.position) for one in pair]
+        subscripts += [calls.coerced(bound, INTEGER, CastLevel.ASSIGNMENT, node.position) for bound in pair]
     function = (slicing if is_slice else subscript)(array.type, len(subscripts))
     return Call(function, (array, *subscripts))
 
@@ -110,7 +110,7 @@ def compared_with_array(
     left = calls.coerced(left, function.parameters[0], CastLevel.IMPLICIT, node.position)
     array = calls.coerced(array, wanted, CastLevel.IMPLICIT, node.position)
     if isinstance(array, Constant) and isinstance(array.value, tuple) and symbol == ("<>" if with_all else "="):
-        items = tuple(Constant(one, function.parameters[1]) for one in elements(array.value))
+        items = tuple(Constant(element, function.parameters[1]) for element in elements(array.value))
         return negated(InList(left, items), with_all) if items else Constant(with_all, BOOLEAN)
     return Call(compared_with_elements(function, wanted, with_all=with_all), (left, array))
 

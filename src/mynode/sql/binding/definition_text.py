@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from mynode.sql.binding.names import quoted
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.plan.expression_text import describe, literal
 from mynode.sql.plan.expressions import (
@@ -26,6 +25,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     with_children,
 )
+from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import INTEGERS, NUMERIC, TEXT, VARCHAR
 
 _LIKE: Final = {"like": "~~", "ilike": "~~*"}

@@ -87,7 +87,7 @@ def column_names(table: Table, index: Index) -> list[str]:
         else:
             name = implied_name(parse_stored_expression(column.expression)).replace("?column?", "expr")
         numbered = (f"{name}{number}" for number in count(1))
-        found.append(name if name not in found else next(one for one in numbered if one not in found))
+        found.append(name if name not in found else next(entry for entry in numbered if entry not in found))
     return found
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import abc
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -39,13 +38,12 @@ from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, Vie
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import RESERVED
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.other_databases import hint_for_type, refuse_full_text
 from mynode.values.types import TYPE_NAMES, SqlType, array_of, is_stored, record_of, type_named
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
-_PLAIN: Final = re.compile("[a-z_][a-z0-9_]*")
 
 
 _TYPES: Final[ContextVar[Catalog]] = ContextVar("catalog with the types of the statement")
@@ -123,7 +121,7 @@ class TableNames:
     def schema_for(self, name: ast.TableName) -> str:
         """The schema in which CREATE puts a relation with this name. Raises as `check_schema` does."""
         self.check_schema(name)
-        schema = real_schema(name.schema or next((one for one in self.path if not is_temporary(one)), ""))
+        schema = real_schema(name.schema or next((schema for schema in self.path if not is_temporary(schema)), ""))
         if not schema:
             raise InvalidSchemaNameError("no schema has been selected to create in", position=name.position)
         if schema in self.catalog.schemas:
@@ -219,12 +217,6 @@ class TableNames:
         _refuse_virtual(name)
         if name.schema is not None and name.schema not in (*self.catalog.schemas, PG_TEMP):
             raise _missing_schema(name)
-
-
-def quoted(name: str) -> str:
-    """The name for use in SQL: in double quotes, unless it needs none."""
-    is_plain = _PLAIN.fullmatch(name) is not None and name.upper() not in RESERVED
-    return name if is_plain else '"' + name.replace('"', '""') + '"'
 
 
 def shown(key: RelationKey, path: SearchPath | None = None) -> str:

@@ -74,7 +74,7 @@ def types_by_value(inferred: Sequence[SqlType], value_types: ValueTypes) -> dict
         if given in (None, TEXT, wanted) or wanted is UNKNOWN:
             continue
         if given is TEXT_ARRAY and wanted.element is not None:
-            continue  # Its texts are read as what is wanted.
+            continue  # Its texts are converted to the wanted element type.
         if given is not None and find_cast(given, wanted, CastLevel.IMPLICIT) is None:
             declared[number] = given
     return declared

@@ -1,4 +1,4 @@
-"""What a statement needs to be allowed to do, and whether the current role may.
+"""The privileges that a statement needs, and whether the current role has them.
 
 The names in a statement are bound only once for all roles. Meanwhile, `TableNames` notes the privileges that the
 statement needs. With the plan, these `Needs` are kept. Whoever runs the plan must have them.
@@ -57,7 +57,7 @@ class Need(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Needs:
-    """What a plan needs.
+    """The privileges that a plan needs.
 
     Attributes:
         met_by: the identities that are known to have it. This holds as long as the plan, because a plan belongs to one
@@ -69,7 +69,7 @@ class Needs:
 
     @property
     def are_met(self) -> bool:
-        """Whether the current identity is known to have all of it. This is fast, and usually true."""
+        """Whether the current identity is known to have all these privileges. This is fast, and usually true."""
         current = identity()
         return current is FIRST_IDENTITY or current in self.met_by
 

@@ -163,9 +163,9 @@ def per_row(
     ids: ColumnIds,
 ) -> plan.PerRow:
     """Values that are computed from each changed row, with the sub-queries in them and in the condition."""
-    made = plan.PerRow(condition and condition[0], tuple(values[0]))
+    per_row = plan.PerRow(condition and condition[0], tuple(values[0]))
     if not values[1] and (condition is None or not condition[1]):
-        return made
+        return per_row
     known = frozenset(columns)
 
     def with_results(node: plan.QueryNode, pending: Sequence[Pending]) -> plan.QueryNode:
@@ -176,7 +176,7 @@ def per_row(
         node = plan.Filter(with_results(node, condition[1]), as_outer(condition[0], known))
     outputs = tuple(ids.column("?column?", value.type, nullable=is_nullable(value)) for value in values[0])
     query = plan.Project(with_results(node, values[1]), tuple(as_outer(value, known) for value in values[0]), outputs)
-    return replace(made, query=query)
+    return replace(per_row, query=query)
 
 
 def _again(columns: Iterable[PlanColumn], ids: ColumnIds) -> tuple[PlanColumn, ...]:

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mynode.sql.binding.names import quoted, user_type_with_schema
+from mynode.sql.binding.names import user_type_with_schema
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression, parse_stored_query
 from mynode.sql.syntax.tokens import tokenize
 

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class _BoundWindow:
-    """A window, and the frame that stands in it; None if there is none."""
+    """A window, and its frame or None."""
 
     window: Window
     frame: Frame | None

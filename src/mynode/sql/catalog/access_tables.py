@@ -19,10 +19,10 @@ from mynode.relation.roles import (
     letters,
 )
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
-from mynode.sql.binding.names import quoted
 from mynode.sql.binding.privileges import Object
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
+from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import Row, Value
 
 _OF_OWNERS: Final = {
@@ -129,4 +129,4 @@ ACCESS_TABLES: Final[Mapping[str, Filling]] = {
     "information_schema.table_privileges": _GRANTS,
     "information_schema.role_table_grants": _GRANTS,
 }
-"""Passwords are in none of them."""
+"""None of these tables shows passwords."""

@@ -18,13 +18,14 @@ from mynode.relation.schema import (
 )
 from mynode.sql.binding.definition_text import definition_text, key_text, pretty_text
 from mynode.sql.binding.index_expressions import bind_index_expression, in_utc, shown_index
-from mynode.sql.binding.names import quoted, shown
+from mynode.sql.binding.names import shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
 from mynode.sql.functions.catalog import for_showing
 from mynode.sql.functions.formatting import quote_literal
 from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.tokens import tokenize
 

@@ -10,7 +10,6 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
-from mynode.sql.binding.names import quoted
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import check_definition, constraint_definition, index_definition
 from mynode.sql.catalog.objects import CatalogObjects, Relation
@@ -19,6 +18,7 @@ from mynode.sql.catalog.tables import system_rows_with
 from mynode.sql.catalog.types import format_type
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
 from mynode.values.types import REGCLASS, REGNAMESPACE, REGROLE, REGTYPE, SqlType
 
@@ -104,7 +104,9 @@ class CatalogFacts:
             return None
         places = {column.name: place for place, column in enumerate(system_tables()["pg_catalog.pg_proc"].columns)}
         types, result, returns_set = (found[0][places[name]] for name in ("proargtypes", "prorettype", "proretset"))
-        arguments = ", ".join(format_type(int(str(one)), None) for one in (types if isinstance(types, tuple) else ()))
+        arguments = ", ".join(
+            format_type(int(str(type_)), None) for type_ in (types if isinstance(types, tuple) else ())
+        )
         return arguments, ("SETOF " if returns_set else "") + format_type(int(str(result)), None)
 
     def sequence_of(self, table: str, column: str) -> str | None:
@@ -115,7 +117,7 @@ class CatalogFacts:
         if position is None:
             raise UndefinedColumnError(f'column "{column}" of relation "{relation.name}" does not exist')
         owner = (relation.of.key, relation.of.columns[position].slot)
-        owned = [one for one in self._objects.catalog.sequences.values() if one.belongs_to == owner]
+        owned = [sequence for sequence in self._objects.catalog.sequences.values() if sequence.belongs_to == owner]
         return f"{quoted(owned[0].schema)}.{quoted(owned[0].name)}" if owned else None
 
     def sequence(self, oid: int, privileges: str) -> tuple[Sequence, list[Table]] | None:

@@ -34,8 +34,7 @@ _OPERATOR_CLASSES: Final = (
     *((10007, "char_ops", 429, 18, True), (10012, "float4_ops", 1970, 700, True), (10028, "name_ops", 1994, 19, True)),
     *((10044, "varchar_ops", 1994, 25, False), (10065, "uuid_ops", 2968, 2950, True)),
 )
-"""Of B-trees: oid, name, family, type, and whether an index of this type has it if it does not name one."""
-OPERATOR_CLASSES: Final = frozenset(name for _, name, *_ in _OPERATOR_CLASSES)
+"""The operator classes of B-trees: oid, name, family, type, and whether it is the default for the type."""
 _CLASS_OF_TYPE: Final = {type_: oid for oid, _, _, type_, is_default in _OPERATOR_CLASSES if is_default}
 _OF_TEXTS: Final = 3126
 _OF_ARRAYS: Final = 10000
@@ -72,19 +71,21 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
     named = {pair for facts in type_facts().values() for pair in facts.functions}
     for name, oid in sorted(named, key=lambda pair: pair[1]):
         yield oid, name, "f", True, False, "i", 1, 0, Vector(), name
-    called = {(one.name, *map(str, one.parameters)): one for one in FUNCTIONS if not one.is_operator}
-    aggregates = {(one.name, *map(str, _parameters(one))): one for one in AGGREGATES}
+    called = {
+        (function.name, *map(str, function.parameters)): function for function in FUNCTIONS if not function.is_operator
+    }
+    aggregates = {(aggregate.name, *map(str, _parameters(aggregate))): aggregate for aggregate in AGGREGATES}
     oids = checksum_oids(iter(called.keys() | aggregates.keys()))
     for key, function in called.items():
         pause_if_due()
         change = "v" if function.volatile else "s" if function.takes_context else "i"
-        types = Vector(one.oid for one in function.parameters)
+        types = Vector(type_.oid for type_ in function.parameters)
         yield (
             *(oids[key], function.name, "f", function.strict, bool(function.columns), change, len(types)),
             *(function.result.oid, types, function.name),
         )
     for key, aggregate in aggregates.items():
-        types = Vector(one.oid for one in _parameters(aggregate))
+        types = Vector(type_.oid for type_ in _parameters(aggregate))
         yield oids[key], aggregate.name, "a", False, False, "i", len(types), aggregate.result.oid, types, aggregate.name
 
 

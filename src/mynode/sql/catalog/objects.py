@@ -126,7 +126,7 @@ class CatalogObjects:
     def relation(self, schema: str | None, name: str) -> Relation | None:
         """The relation with this name. Without a schema, it is searched on the session's search path."""
         schemas = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
-        return next((found for one in schemas if (found := self._by_name.get((one, name)))), None)
+        return next((found for searched in schemas if (found := self._by_name.get((searched, name)))), None)
 
     def is_visible(self, relation: Relation) -> bool:
         """Whether the relation's name means this relation if it is written without its schema."""

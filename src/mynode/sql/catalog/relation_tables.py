@@ -241,9 +241,9 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _sequences(objects: CatalogObjects) -> Iterator[Row]:
-    for one in objects.catalog.sequences.values():
-        numbers = one.start, one.increment, one.maximum, one.minimum, one.cache
-        yield objects.oid_of(one.key), one.type.oid, *numbers, one.cycles
+    for sequence in objects.catalog.sequences.values():
+        numbers = sequence.start, sequence.increment, sequence.maximum, sequence.minimum, sequence.cache
+        yield objects.oid_of(sequence.key), sequence.type.oid, *numbers, sequence.cycles
 
 
 def _sequence_texts(objects: CatalogObjects) -> Iterator[Row]:

@@ -28,7 +28,7 @@ _STAND_INS: Final[Mapping[str, str]] = {
     "cardinal_number": "integer",
     "time_stamp": "timestamp with time zone",
 }
-"""What columns have instead of types that do not exist here."""
+"""Substitutes for PostgreSQL's types in system tables."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -45,7 +45,7 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
         return None
     path = (PG_CATALOG, *(schema for schema in search_path() if schema in VIRTUAL_SCHEMAS))
     names = [f"{schema}.{name.name}" for schema in (path if name.schema is None else (name.schema,))]
-    full_name = next((one for one in names if one in system_tables()), names[0])
+    full_name = next((candidate for candidate in names if candidate in system_tables()), names[0])
     found = system_tables().get(full_name)
     if found is None:
         if name.schema not in VIRTUAL_SCHEMAS:
@@ -53,7 +53,7 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
         near = get_close_matches(full_name, system_tables(), 1)
         hint = f"Perhaps you meant {near[0]}." if near else None
         raise UndefinedTableError(f'relation "{full_name}" does not exist', position=name.position, hint=hint)
-    # Joins make most of these columns nullable anyway; to make each of hundreds anew takes longer than the query.
+    # Joins make most of these columns nullable anyway; copying hundreds of them takes longer than the query.
     columns = tuple(ids.column(column.name, column.type, nullable=True) for column in found.columns)
     return plan.CatalogRows(full_name, columns)
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import SearchPath, relation_key, schema_of
 from mynode.relation.schema import View, ViewUse
-from mynode.sql.binding.names import quoted, shown, use_of
+from mynode.sql.binding.names import shown, use_of
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_query
 from mynode.sql.syntax.references import named_tables
 from mynode.sql.syntax.tokens import tokenize

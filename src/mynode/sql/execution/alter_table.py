@@ -80,7 +80,9 @@ def alter_table(node: plan.AlterTable) -> Execute:
             except IndexTooBigError as error:
                 if after.is_alone:
                     raise
-                raise ProgramLimitExceededError(error.message, hint="Add the constraint by itself.") from None
+                raise ProgramLimitExceededError(
+                    error.message, hint="Add the constraint in a separate statement."
+                ) from None
         if after.not_null or after.rules.checks or after.foreign_keys:
             _check_rows(context, TableRows(table), after)
         return Completion("ALTER TABLE", -1)
@@ -108,7 +110,7 @@ def _put(transaction: Transaction, before: Table, table: Table, after: plan.Alte
         put_sequence(transaction, sequence)
     for sequence in after.dropped_sequences:
         drop_sequence(transaction, sequence)
-    parents = {one.table for one in (*before.foreign_keys, *table.foreign_keys)} | {table.key}
+    parents = {foreign_key.table for foreign_key in (*before.foreign_keys, *table.foreign_keys)} | {table.key}
     for key in sorted(parents):
         link(transaction, key)
 
@@ -189,8 +191,8 @@ def _reserve(rows: TableRows, counters: Iterable[int], context: ExecutionContext
 def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alteration) -> None:
     transaction, table = context.transaction, rows.table
     tests = [
-        (one.name, Compiler(after.rules.columns).rows(IsTruth(one.condition, False), None))
-        for one in after.rules.checks
+        (check.name, Compiler(after.rules.columns).rows(IsTruth(check.condition, False), None))
+        for check in after.rules.checks
     ]
     references = []
     for foreign_key in after.foreign_keys:

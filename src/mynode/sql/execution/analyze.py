@@ -12,7 +12,7 @@ from mynode.values.types import Row
 
 
 def measured(source: Batches, node: plan.QueryNode) -> Batches:
-    """The same rows. Counts them, and the time until they are there, for the plan node."""
+    """Yields the same rows, and records their number and time for the plan node."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         measure = context.measures.setdefault(id(node), Measure())

@@ -130,7 +130,7 @@ class Builder:
                 return _looking_back(node, deleted)
             case plan.WithChanges(common, statement):
                 self._among_changes = True
-                steps = [(one.returned.id, self._step(one.change)) for one in common]
+                steps = [(change.returned.id, self._step(change.change)) for change in common]
                 is_query = isinstance(statement, plan.Select)
                 return with_changes(steps, self._step(statement), is_query=is_query)
             case plan.Merge(changes=merges):

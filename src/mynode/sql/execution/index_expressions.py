@@ -12,9 +12,9 @@ from mynode.relation.computed import Compute, use_expressions
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.definition_text import key_text
 from mynode.sql.binding.index_expressions import bound_index, shown_index
-from mynode.sql.binding.names import quoted
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
+from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import Row, Value
 
 

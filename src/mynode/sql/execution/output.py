@@ -97,7 +97,7 @@ def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
     size = sum([rows[0][place].__sizeof__() for place in long]) if len(rows) == 1 else _size(rows, long)
     if len(rows) == 1 and size > MAX_RESULT_ROW_BYTES:
         raise ProgramLimitExceededError(
-            f"a row of the result has some {size:,} bytes, more than {MAX_RESULT_ROW_BYTES:,}",
+            f"a row of the result has about {size:,} bytes, more than {MAX_RESULT_ROW_BYTES:,}",
             hint="Ask for fewer columns at a time.",
         )
     if (len(rows) <= ROWS_PER_BATCH and size <= BYTES_PER_BATCH) or len(rows) == 1:

@@ -298,7 +298,7 @@ class PythonSource:
         operand, with_nan = self.value(expression.operand), expression.operand.type in WITH_NAN
         steady = [item for item in expression.items if is_steady(item)]
         if len(steady) <= _FEW_ITEMS:
-            texts = [self.value(one).text for one in expression.items]
+            texts = [self.value(item).text for item in expression.items]
             wanted, *items = (
                 [f"canonical({text})" for text in (operand.text, *texts)] if with_nan else (operand.text, *texts)
             )

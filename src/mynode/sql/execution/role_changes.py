@@ -26,11 +26,11 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog, drop_role, new_role_id, put_role
 from mynode.relation.roles import ALWAYS, SUPERUSER_ID, Membership, Role, identity, reached
-from mynode.sql.binding.names import quoted
 from mynode.sql.binding.privileges import KINDS, current_role, objects_in, role_named
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.values.datetime_texts import parse_timestamptz
 
 _RESERVED: Final = frozenset({"public", "none", "current_user", "current_role", "session_user"})
@@ -196,7 +196,7 @@ class _RoleChange:
         if self.me.is_superuser:
             return
         ids = reached(self.catalog.roles, self.me)
-        mine = [each for one in self.catalog.roles.values() if one.id in ids for each in one.member_of]
+        mine = [each for other in self.catalog.roles.values() if other.id in ids for each in other.member_of]
         admins = {each.role for each in mine if each.is_admin}
         if role.is_superuser or (needs_attribute and not self.me.creates_roles) or role.id not in admins:
             raise InsufficientPrivilegeError(

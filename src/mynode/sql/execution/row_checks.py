@@ -1,4 +1,4 @@
-"""What concerns a single new row: its generated columns, and the constraints NOT NULL and CHECK."""
+"""Computes the generated columns of a new row, and checks its NOT NULL and CHECK constraints."""
 
 from __future__ import annotations
 

@@ -131,7 +131,7 @@ class _KnownRows:
         compared = [place for place in range(len(row)) if place not in nulls and place not in theirs]
         if (nulls, theirs) not in self._cut:
             rows = with_pauses(self._by_nulls[theirs])
-            self._cut[nulls, theirs] = {tuple([one[place] for place in compared]) for one in rows}
+            self._cut[nulls, theirs] = {tuple([row[place] for place in compared]) for row in rows}
         return tuple([row[place] for place in compared]) in self._cut[nulls, theirs]
 
 

@@ -186,7 +186,7 @@ def _running(aggregate: Aggregate, cells: Sequence[Any], ends: Iterator[int]) ->
 
 
 def _added(aggregate: Aggregate, state: Any, cells: Sequence[Any], start: int, end: int) -> Any:
-    """The state after these rows, too."""
+    """The state after these rows are added."""
     for at in range(start, end, _AT_ONCE):
         pause_if_due()
         values = [cell for cell in cells[at : min(at + _AT_ONCE, end)] if cell is not None]

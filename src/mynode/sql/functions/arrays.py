@@ -247,10 +247,10 @@ def filled(value: Value, sizes: Array | None) -> Array:
         raise InvalidParameterValueError("dimension values cannot be null")
     if len(sizes) > MAX_DIMENSIONS or prod(max(size, 1) for size in sizes) > MAX_ELEMENTS:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
-    made: Value = value
+    filled: Value = value
     for size in reversed(sizes):
-        made = (made,) * size
-    return within_limits(made) if isinstance(made, tuple) and min(sizes, default=0) > 0 else ()
+        filled = (filled,) * size
+    return within_limits(filled) if isinstance(filled, tuple) and min(sizes, default=0) > 0 else ()
 
 
 # --- rows ------------------------------------------------------------------------------------------------------------
@@ -427,9 +427,9 @@ def boxing(element: SqlType) -> Function:
 def _gather(values: list[Value] | None, boxes: Sequence[tuple[Value]]) -> list[Value] | None:
     if not boxes:
         return values
-    made = [] if values is None else values
-    made += [value for (value,) in boxes]
-    return made
+    collected = [] if values is None else values
+    collected += [value for (value,) in boxes]
+    return collected
 
 
 def _array_agg(

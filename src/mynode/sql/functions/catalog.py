@@ -59,7 +59,7 @@ class CatalogFacts(Protocol):
         """The query of a view."""
 
     def function(self, oid: int) -> tuple[str, str] | None:
-        """The types of its arguments, parted by commas, and that of its result."""
+        """The types of its arguments, separated by commas, and that of its result."""
 
     def sequence_of(self, table: str, column: str) -> str | None:
         """The name of the sequence that a column owns. Raises `UndefinedTableError` or `UndefinedColumnError`."""

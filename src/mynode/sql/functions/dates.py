@@ -203,7 +203,7 @@ def _truncate_moment(field: str, value: datetime, zone: tzinfo) -> datetime:
     local = to_local(value, zone)
     start = truncate(field, local)
     if start.date() == local.date() and unit_named(field) in _TIME_PARTS:
-        return shifted(value, start - local)  # of an hour that comes twice it is the same one
+        return shifted(value, start - local)  # stays in the same half of a repeated hour
     return to_moment(start, zone)
 
 

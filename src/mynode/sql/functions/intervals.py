@@ -26,7 +26,7 @@ from mynode.values.types import BOOLEAN, FLOAT, INTEGER, INTERVAL, NUMERIC, TEXT
 
 _SECONDS_PER_DAY: Final = 86_400
 _MICROSECONDS_PER_YEAR: Final = MICROSECONDS_PER_DAY * 1_461 // 4
-"""Of a year with 365.25 days, as `extract(epoch ...)` counts it."""
+"""A year has 365.25 days, as `extract(epoch ...)` counts it."""
 
 # --- arithmetic ------------------------------------------------------------------------------------------------------
 

@@ -73,7 +73,7 @@ def _contains(outer: str, inner: str) -> bool:
 
 
 def _comparable(scalar: str) -> Value:
-    """What is equal for equal values: 1.0 and 1.00 are."""
+    """A key that is the same for equal values, such as 1.0 and 1.00."""
     return Decimal(scalar) if scalar[0] in "-0123456789" else scalar
 
 

@@ -73,7 +73,7 @@ _SUPPRESSED: Final = (
     *(JsonPathError, DivisionByZeroError, NumericOutOfRangeError),
     *(InvalidDatetimeError, DatetimeOverflowError, InvalidTimeZoneOffsetError),
 )
-"""What predicates take as unknown, and `silent` as the end."""
+"""An error that makes a predicate unknown, and ends a `silent` query."""
 _UNWRAPPED: Final = frozenset(("key", ".*", "?", "abs", "floor", "ceiling", "double", "datetime", "keyvalue"))
 """The steps that go through the elements of an array in `lax` mode."""
 _ARITHMETIC: Final[dict[str, Callable[[Decimal, Decimal], Decimal]]] = {

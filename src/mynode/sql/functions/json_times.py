@@ -106,7 +106,7 @@ def order_of_times(left: TimeItem, right: TimeItem, *, in_zone: bool) -> int | N
 
 
 def _time_key(item: time, *, zoned: bool) -> tuple[timedelta, timedelta]:
-    """What sorts times of day as PostgreSQL does: first the time in UTC, then the zones from east to west."""
+    """A key that sorts times of day as PostgreSQL does: first the time in UTC, then the zones from east to west."""
     offset = item.utcoffset()
     if offset is None:
         offset = in_session_zone(item).offset if zoned else timedelta()

@@ -71,7 +71,7 @@ def _unquoted(part: str) -> str:
 
 
 def read_name(text: str) -> tuple[str | None, str] | None:
-    """The schema, if it is given, and the name in a text such as `public."City"`. None if it is no name."""
+    """The schema, if it is given, and the name in a text such as `public."City"`. None if the text is not a name."""
     parts = _NAME.fullmatch(text) if len(text) <= _LONGEST_NAME else None
     if parts is None:
         return None

@@ -72,7 +72,7 @@ def logarithm(base: Decimal, value: Decimal) -> Decimal:
     if base == 1:
         return divide(Decimal(1), Decimal(0))
     digits = max(scale + weight, 0) + _GUARD_DIGITS
-    above, below = (transcendental.logarithm(one, digits) for one in (value, base))
+    above, below = (transcendental.logarithm(number, digits) for number in (value, base))
     return with_scale(with_digits(digits, ROUND_HALF_EVEN).divide(above, below), scale)
 
 

@@ -48,7 +48,7 @@ def returning(
 
 
 def _no_value(*_: Value) -> Value:
-    unreachable("a function that returns rows is called for them")
+    unreachable("a function that returns rows has no single value")
 
 
 @cache

@@ -124,7 +124,7 @@ def is_operator(context: CatalogContext) -> bool:
 IS_FREE: Final = Function(
     "is free", (BYTEA,), BOOLEAN, lambda context, key: key not in context.passed_over, takes_context=True
 )
-"""Whether SKIP LOCKED does not pass over the row with this key."""
+"""Whether SKIP LOCKED keeps the row with this key."""
 
 SYSTEM: Final = (
     Function("version", (), TEXT, lambda: f"PostgreSQL {SERVER_VERSION}"),

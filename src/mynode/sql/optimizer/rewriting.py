@@ -56,7 +56,7 @@ def _change_plan(node: plan.DataPlan | plan.SchemaPlan, change: Rule) -> plan.Da
         case plan.CreateTableAs():
             return replace(node, input=change(node.input))
         case plan.Merge(changes=merges):
-            return replace(node, changes=tuple(_change_data_plan(one, change) for one in merges))
+            return replace(node, changes=tuple(_change_data_plan(merge, change) for merge in merges))
     return node
 
 

@@ -61,7 +61,7 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
 
 def keys_of(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
     """The value of each column of a path of the scan's table."""
-    return next((one.keys for one in scan.computed if one.path == path), None) or _columns(scan, path)
+    return next((computed.keys for computed in scan.computed if computed.path == path), None) or _columns(scan, path)
 
 
 def _columns(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
@@ -100,7 +100,7 @@ def depends_on_literals(node: plan.Plan) -> bool:
             for path in query.computed:
                 in_indexes.update(*(columns_in(part) for part in (*path.keys, *path.conditions) if _has_literal(part)))
         for part in used:
-            compared.update(*(columns_in(one) for one in conjuncts(part) if _has_parameter(one)))
+            compared.update(*(columns_in(conjunct) for conjunct in conjuncts(part) if _has_parameter(conjunct)))
         return query
 
     rewrite_plan(node, note)

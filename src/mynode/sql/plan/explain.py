@@ -135,11 +135,13 @@ def _statement(node: plan.DataPlan | plan.SchemaPlan, measures: Measures | None)
         case plan.Select():
             return _shown(node.input, measures)
         case plan.WithChanges(changes, statement):
-            below = tuple(replace(_statement(one.change, measures), label=f"CTE {one.name}") for one in changes)
+            below = tuple(
+                replace(_statement(change.change, measures), label=f"CTE {change.name}") for change in changes
+            )
             shown = _statement(statement, measures)
             return replace(shown, inputs=(*below, *shown.inputs))
         case plan.Merge(target, merges):
-            merging = _Shown(f"Merge on {target.name}", inputs=tuple(_statement(one, measures) for one in merges))
+            merging = _Shown(f"Merge on {target.name}", inputs=tuple(_statement(merge, measures) for merge in merges))
             return _measured(merging, node, measures)
         case plan.Insert() | plan.Update() | plan.Delete():
             operation, table = type(node).__name__, node.table.name
@@ -168,8 +170,8 @@ def _schema_change(node: plan.SchemaPlan, measures: Measures | None) -> _Shown:
                 return _Shown(f"Create Index on {node.table.name}", ("Skipped: it exists",))
             columns = node.table.columns
             key = [
-                (one.expression or columns[one.position].name) + (" DESC" if one.descending else "")
-                for one in node.draft.columns
+                (column.expression or columns[column.position].name) + (" DESC" if column.descending else "")
+                for column in node.draft.columns
             ]
             return _Shown(f"Create Index {node.draft.name} on {node.table.name}", (f"Key: {', '.join(key)}",))
         case plan.DropIndex():
@@ -189,7 +191,7 @@ def _schema_change(node: plan.SchemaPlan, measures: Measures | None) -> _Shown:
         case plan.AlterSequence():
             return _Shown(f"Alter Sequence {node.sequence.name}")
         case plan.DropSequence():
-            return _Shown(f"Drop Sequence {', '.join(one.name for one in node.sequences)}".rstrip())
+            return _Shown(f"Drop Sequence {', '.join(sequence.name for sequence in node.sequences)}".rstrip())
         case plan.CreateSchema():
             return _Shown("Create Schema")
         case plan.RenameSchema():
@@ -374,7 +376,7 @@ def _scan(scan: plan.Scan) -> _Shown:
     title = f"{kind}{' Backward' if scan.reverse else ''} using {path.name} on {name}"
     direction = "Backward" if scan.reverse else "Forward"
     facts = {"Node Type": kind, "Scan Direction": direction, "Index Name": path.name, **facts}
-    names = next((list(map(describe, one.keys)) for one in scan.computed if one.path == path), None)
+    names = next((list(map(describe, computed.keys)) for computed in scan.computed if computed.path == path), None)
     if names is None:
         names = [table.columns[column.position].name for column in path.columns]
     match scan.access:

@@ -477,6 +477,6 @@ CatalogChange: TypeAlias = (
     | RenameSchema
     | DropSchema
 )
-"""Changes of the schema that compute and check no rows, but for those of a new index."""
+"""Changes of the schema that compute and check no rows, except for a new index."""
 SchemaPlan: TypeAlias = CatalogChange | CreateTableAs | AlterTable | Truncate
 Plan: TypeAlias = DataPlan | SchemaPlan | Explain | ShowTables | SetConstraints | ChangeAccess | Nothing

@@ -174,8 +174,8 @@ class QueryPlanner:
             replace(column, name=column.name.removeprefix(HIDDEN))
             for column in called(node.columns, table.name, table.columns)
         )
-        made = plan.Project(node, tuple(map(ColumnValue, renamed)), renamed)
-        return plan.Shared(made, key) if table.materialized or is_volatile_plan(made) else made
+        projection = plan.Project(node, tuple(map(ColumnValue, renamed)), renamed)
+        return plan.Shared(projection, key) if table.materialized or is_volatile_plan(projection) else projection
 
     def _recursion(self, table: ast.CommonTable, terms: ast.SetOperation) -> plan.QueryNode:
         """A query that refers to itself: `first UNION [ALL] following`."""

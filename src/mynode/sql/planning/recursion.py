@@ -53,10 +53,10 @@ class LastRows:
         is_single = len(self.columns) == 1
         columns = tuple((column.name, column.type) for column in self.columns)
         function = returning(self.function, (RECORD,), columns, _values if is_single else _rows)
-        made = tuple(
+        new_columns = tuple(
             ids.column(column.name, column.type, nullable=True, source=column.source) for column in self.columns
         )
-        return plan.FunctionRows((function,), ((OuterValue(self.last),),), made)
+        return plan.FunctionRows((function,), ((OuterValue(self.last),),), new_columns)
 
 
 def _rows(last: tuple[Iterable[Row]]) -> Iterable[Value]:
@@ -90,7 +90,7 @@ def _names(table: ast.CommonTable | ast.CommonChange) -> dict[str, None]:
     if isinstance(table, ast.CommonTable):
         named = named_tables(table.query)
     else:
-        named = (one for one in named_tables(table.change) if one[0] is not table.change.table)
+        named = (reference for reference in named_tables(table.change) if reference[0] is not table.change.table)
     return {one.table.name: None for one, _ in named if one.table.schema is None}
 
 
@@ -128,7 +128,9 @@ def recursive_terms(table: ast.CommonTable) -> ast.SetOperation | None:
 
 
 def _check_references(table: ast.CommonTable, term: ast.Query | ast.QueryBody, place: Place) -> None:
-    found = [one for one in named_tables(term, place) if one[0].table == ast.TableName(None, table.name, 0)]
+    found = [
+        reference for reference in named_tables(term, place) if reference[0].table == ast.TableName(None, table.name, 0)
+    ]
     found.sort(key=lambda one: one[0].position)
     for number, (reference, where) in enumerate(found):
         if number == 0 and where is Place.PLAIN:
@@ -140,7 +142,7 @@ def _check_references(table: ast.CommonTable, term: ast.Query | ast.QueryBody, p
 
 
 def _check_tail(query: ast.Query) -> None:
-    """What stands after the UNION would apply to all rounds together."""
+    """Clauses after the UNION would apply to all rounds together."""
     tail = (
         ("ORDER BY", query.order_by[0] if query.order_by else None),
         ("OFFSET", query.offset),
@@ -188,7 +190,7 @@ def refuse_aggregates_of_round(rows: plan.QueryNode, scope: Scope, select: ast.S
     """Raises `InvalidRecursionError` if the FROM of a SELECT with aggregates contains the recursive query itself."""
     columns = scope.all_columns()
     if any(plan.returns_last_rows(node) and columns & set(node.columns) for node in nodes(rows)):
-        calls = (one for one in ast.walk((select.items, select.having)) if isinstance(one, ast.FunctionCall))
+        calls = (part for part in ast.walk((select.items, select.having)) if isinstance(part, ast.FunctionCall))
         positions = [call.position for call in calls if is_aggregate(call.name)]
         raise InvalidRecursionError(
             "aggregate functions are not allowed in a recursive query's recursive term",

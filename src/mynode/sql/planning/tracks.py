@@ -124,9 +124,9 @@ def _name_in(select: ast.Select, table: ast.CommonTable) -> str:
     """The name that the recursive query has in its own FROM."""
     for source in select.sources:
         joined = (source.first, *(join.table for join in source.joins)) if isinstance(source, ast.JoinedTables) else ()
-        for one in joined or (source,):
-            if isinstance(one, ast.NamedTable) and one.table == ast.TableName(None, table.name, 0):
-                return one.alias or table.name
+        for side in joined or (source,):
+            if isinstance(side, ast.NamedTable) and side.table == ast.TableName(None, table.name, 0):
+                return side.alias or table.name
     raise FeatureNotSupportedError(
         f'with a SEARCH or CYCLE clause, the recursive reference to WITH query "{table.name}" must be at the top level '
         "of its right-hand SELECT",

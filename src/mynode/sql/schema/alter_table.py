@@ -199,7 +199,7 @@ class _Alteration:
             case ast.RenameConstraint():
                 self._rename_constraint(action)
             case ast.RenameTable() | ast.SetSchema():
-                unreachable("ALTER TABLE moves a table without other actions")
+                unreachable("SET SCHEMA cannot be combined with other actions")
             case _:
                 assert_never(action)
 

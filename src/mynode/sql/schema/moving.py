@@ -36,11 +36,15 @@ def move_table(table: Table, action: ast.RenameTable | ast.SetSchema, tables: Ta
         return plan.Move("ALTER TABLE", (), ())
     if is_temporary(schema) or is_temporary(table.schema):
         raise FeatureNotSupportedError("cannot move objects into or out of temporary schemas")
-    own = [one for one in tables.catalog.sequences.values() if one.belongs_to and one.belongs_to[0] == table.key]
-    for name in (table.name, *_indexes(table), *(one.name for one in own)):
+    own = [
+        sequence
+        for sequence in tables.catalog.sequences.values()
+        if sequence.belongs_to and sequence.belongs_to[0] == table.key
+    ]
+    for name in (table.name, *_indexes(table), *(sequence.name for sequence in own)):
         if tables.is_taken(schema, name):
             raise DuplicateTableError(f'relation "{name}" already exists in schema "{schema}"')
-    keys = {one.key: relation_key(schema, one.name) for one in own}
+    keys = {sequence.key: relation_key(schema, sequence.name) for sequence in own}
     return moved("ALTER TABLE", tables.catalog, {table.key: relation_key(schema, table.name), **keys})
 
 
@@ -85,6 +89,9 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
             for column in relation.columns
         ),
         checks=checks,
-        foreign_keys=tuple(replace(one, table=keys.get(one.table, one.table)) for one in relation.foreign_keys),
-        referenced_by=tuple(sorted(keys.get(one, one) for one in relation.referenced_by)),
+        foreign_keys=tuple(
+            replace(foreign_key, table=keys.get(foreign_key.table, foreign_key.table))
+            for foreign_key in relation.foreign_keys
+        ),
+        referenced_by=tuple(sorted(keys.get(child, child) for child in relation.referenced_by)),
     )

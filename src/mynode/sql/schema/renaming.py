@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mynode.sql.binding.names import quoted
 from mynode.sql.binding.type_names import for_storing
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.tokens import tokenize
 

@@ -77,7 +77,7 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
     dropped = {key: table for key, table in sorted(catalog.tables.items()) if table.schema in names}
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
     views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), "table", cascade=True)}
-    sequences = {one.key: one for one in owned_by(dropped, catalog)}
+    sequences = {sequence.key: sequence for sequence in owned_by(dropped, catalog)}
     sequences |= {key: one for key, one in sorted(catalog.sequences.items()) if one.schema in names}
     altered = without_defaults(sequences.values(), dropped, tables, cascade=True)
     contents = plan.DropTable(tuple(dropped.values()), (), tuple(views.values()), tuple(sequences.values()), altered)

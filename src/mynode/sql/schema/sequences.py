@@ -32,7 +32,7 @@ from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS, SqlType
 
 _NUMBERING: Final = frozenset(("increment", "minvalue", "maxvalue"))
-"""The options after which a sequence continues behind its last number."""
+"""The options after which a sequence continues after its last number."""
 
 
 def create_sequence(statement: ast.CreateSequence, tables: TableNames) -> plan.CreateSequence:
@@ -297,7 +297,10 @@ def numbered(
     """A `serial` or identity column with its own new sequence, whose name is not `taken`."""
     options = options or ast.SequenceOptions()
     names = default_names(table.name, [column.name], "seq") if options.name is None else iter((options.name.name,))
-    name = next((one for one in names if one not in taken and not tables.is_taken(table.schema, one)), None)
+    name = next(
+        (candidate for candidate in names if candidate not in taken and not tables.is_taken(table.schema, candidate)),
+        None,
+    )
     if name is None and options.name is not None:
         raise DuplicateTableError(f'relation "{options.name}" already exists', position=options.name.position)
     taken.add(str(name))

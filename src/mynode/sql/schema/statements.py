@@ -78,7 +78,7 @@ class Planner:
             return plan.ChangeAccess(statement)
         if isinstance(statement, ast.TransactionControl | ast.SessionControl):
             raise FeatureNotSupportedError(
-                "this statement is its session's, and has no plan", position=statement.position
+                "the session runs this statement without a plan", position=statement.position
             )
         return self._schema_plan(statement)
 

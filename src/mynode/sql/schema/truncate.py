@@ -37,4 +37,6 @@ def plan_truncate(statement: ast.Truncate, tables: TableNames) -> plan.Truncate:
     for table in truncated.values():
         tables.need(TRUNCATE, table)
     restarts = owned_by(truncated, tables.catalog) if statement.restart_identity else ()
-    return plan.Truncate(tuple(truncated.values()), tuple((one, tuple(tables.catalog.users(one))) for one in restarts))
+    return plan.Truncate(
+        tuple(truncated.values()), tuple((argument, tuple(tables.catalog.users(argument))) for argument in restarts)
+    )

@@ -29,7 +29,7 @@ from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
 from mynode.sql.binding.domains import domain_rule
-from mynode.sql.binding.names import TableNames, domain_named, quoted, resolve_column_type, shown, user_type_with_schema
+from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
 from mynode.sql.binding.type_names import for_storing, with_type_names
@@ -39,6 +39,7 @@ from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.indexes import change_expressions
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import STRING, tokenize
 from mynode.values.types import SqlType, Value, array_of, enum_type
 

@@ -31,7 +31,7 @@ from mynode.relation.names import TEMPORARY, RelationKey, is_temporary
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table, View, ViewColumn, ViewUse
 from mynode.sql import plan
-from mynode.sql.binding.names import TableNames, quoted, shown
+from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.type_names import for_storing
@@ -41,6 +41,7 @@ from mynode.sql.plan.parts import expressions, nodes
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_query
 from mynode.values.types import has_rows
 

@@ -76,3 +76,21 @@ KEYWORDS: Final[tuple[str, ...]] = tuple(
     )
 )
 """The words that a shell completes, in upper case: those of supported statements."""
+
+
+def quoted(name: str) -> str:
+    """The name as SQL: in double quotes, if it needs them."""
+    is_plain = name.isascii() and name.isidentifier() and name == name.lower()
+    if is_plain and name.upper() not in RESERVED and name.upper() not in FUNCTION_ONLY:
+        return name
+    return always_quoted(name)
+
+
+def always_quoted(name: str) -> str:
+    """The name in double quotes."""
+    return '"' + name.replace('"', '""') + '"'
+
+
+def string_literal(text: str) -> str:
+    """The text in single quotes."""
+    return "'" + text.replace("'", "''") + "'"

@@ -74,9 +74,9 @@ _TYPES: Final = {
 _WORDS: Final = {
     **dict.fromkeys(
         ("AUTO_INCREMENT", "AUTOINCREMENT", "IDENTITY"),
-        "A column that counts by itself is SERIAL, or GENERATED ALWAYS AS IDENTITY.",
+        "Use SERIAL or GENERATED ALWAYS AS IDENTITY.",
     ),
-    "UNSIGNED": "All integers have a sign. CHECK (column >= 0) keeps negative ones out.",
+    "UNSIGNED": "All integers are signed. Use CHECK (column >= 0) to reject negative values.",
     "ZEROFILL": "Columns have no display format.",
     "ENGINE": "Tables have no options.",
     "CHARSET": "All text is Unicode.",

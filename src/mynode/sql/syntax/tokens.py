@@ -335,7 +335,7 @@ def _no_token(text: str, position: int) -> SqlError:
     return SqlSyntaxError(
         f"unexpected character U+{ord(character):04X} ({name})",
         position=position,
-        hint='Only letters, digits and ASCII signs can stand outside of quotes. Write other names as "name".',
+        hint='Only letters, digits and ASCII symbols are allowed outside quotes. Write other names as "name".',
     )
 
 

@@ -100,7 +100,6 @@ _CLOSING_SEAL_MAGIC: Final = b"RNXT"
 
 _U32: Final = struct.Struct("<I")
 _HEADER: Final = struct.Struct("<IQQQQIB")
-_RECORD: Final = struct.Struct("<IIB")
 _HARD_STATE: Final = struct.Struct("<IBQI")
 _CUT: Final = struct.Struct("<IBQQ")
 _ENTRY: Final = struct.Struct("<IBBBQQQ")

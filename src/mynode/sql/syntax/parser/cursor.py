@@ -55,7 +55,7 @@ class ExpressionParser(Protocol):
 
 
 class Cursor:
-    """The current token, the token after it, and the symbols that were expected in vain at the current one.
+    """The current token, the token after it, and the symbols that were tried at the current one.
 
     `depth` and `height` together bound the height of the syntax tree. `depth` counts the constructs that are open
     around the current token, as in `((((1`. `height` counts the operators above parsed operands, as in `1 + 1 + 1 + 1`.

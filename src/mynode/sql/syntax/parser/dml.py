@@ -139,7 +139,7 @@ def _parse_assignments(cursor: Cursor) -> list[ast.Assignment | ast.RowAssignmen
 def _parse_assignment(cursor: Cursor) -> ast.Assignment:
     column = parse_column(cursor)
     if cursor.symbol == ".":
-        raise cursor.error("=", hint="Write the column's name without its table's.")
+        raise cursor.error("=", hint="Write the column name without the table name.")
     subscripts: tuple[ast.ArrayPart, ...] = ()
     if cursor.symbol == "[":
         subscripts = parse_subscripts(cursor, ast.ColumnReference(None, column.name, column.position)).parts

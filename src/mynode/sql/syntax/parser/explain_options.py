@@ -10,7 +10,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 
 _WITHOUT_EFFECT: Final = frozenset({"verbose", "costs", "settings", "buffers", "wal"})
-"""Plans do not contain such things here, or always do."""
+"""These options have no effect here."""
 _NEEDS_ANALYZE: Final = ("wal", "timing", "trace")
 _ON: Final = frozenset({"true", "on", "1"})
 _OFF: Final = frozenset({"false", "off", "0"})

@@ -280,7 +280,7 @@ def _array(cursor: Cursor) -> ast.Expression:
 
 
 def _default(cursor: Cursor) -> ast.Expression:
-    raise cursor.error(hint="DEFAULT stands only for a whole value of INSERT or UPDATE.")
+    raise cursor.error(hint="DEFAULT can only be a whole value in INSERT or UPDATE.")
 
 
 _PREFIXES: Final[dict[str, _Prefix]] = {

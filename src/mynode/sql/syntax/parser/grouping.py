@@ -40,9 +40,9 @@ def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...]]:
         if count > MAX_GROUPING_SETS:
             raise StatementTooComplexError(f"too many grouping sets present (maximum {MAX_GROUPING_SETS})")
     sets = [tuple(dict.fromkeys(each for part in parts for each in part)) for parts in product(*items)]
-    expressions = tuple(dict.fromkeys(each for one in sets for each in one))
+    expressions = tuple(dict.fromkeys(each for grouping_set in sets for each in grouping_set))
     numbers = {expression: number for number, expression in enumerate(expressions)}
-    numbered = [tuple(sorted(numbers[each] for each in one)) for one in sets]
+    numbered = [tuple(sorted(numbers[each] for each in grouping_set)) for grouping_set in sets]
     return expressions, tuple(dict.fromkeys(numbered) if distinct else numbered)
 
 

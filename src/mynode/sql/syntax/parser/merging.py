@@ -81,7 +81,9 @@ class _Merging:
         earlier = self._earlier[is_matched]
         if None in earlier:
             raise SqlSyntaxError("unreachable WHEN clause specified after unconditional WHEN clause", position=position)
-        tests: list[ast.Expression] = [ast.IsTruth(one, True, True, position) for one in earlier if one is not None]
+        tests: list[ast.Expression] = [
+            ast.IsTruth(clause, True, True, position) for clause in earlier if clause is not None
+        ]
         tests += [] if condition is None else [condition]
         earlier.append(condition)
         if cursor.accept("DO"):
@@ -144,7 +146,9 @@ def _without_defaults(
                 hint="Name the columns that get values: INSERT (a, b) VALUES (1, 2).",
             )
         if len(columns) != len(row):
-            raise SqlSyntaxError("INSERT has not as many target columns as expressions", position=given.position)
+            raise SqlSyntaxError(
+                "INSERT has different numbers of target columns and expressions", position=given.position
+            )
         columns = tuple(
             column for column, value in zip(columns, row, strict=True) if not isinstance(value, ast.Default)
         )

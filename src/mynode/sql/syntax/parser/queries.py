@@ -82,7 +82,7 @@ def parse_with_changes(
 def _parse_common_table(
     cursor: Cursor, may_recur: bool, changes: Mapping[str, Callable[[Cursor], ast.Change]]
 ) -> ast.CommonTable | ast.CommonChange:
-    name = cursor.name("a name of a query")
+    name = cursor.name("a query name")
     columns = parse_columns(cursor) if cursor.symbol == "(" else ()
     cursor.expect("AS")
     materialized = None

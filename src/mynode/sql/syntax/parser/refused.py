@@ -31,7 +31,7 @@ REFUSED: Final = {
     "CREATE FOREIGN": ("foreign tables are", "Copy the data with COPY."),
     "CREATE EXTENSION": (
         "extensions are",
-        "Functions such as gen_random_uuid() need none.",
+        "Functions such as gen_random_uuid() are built in.",
     ),
     "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
     "CREATE STATISTICS": ("statistics are", "The planner counts the rows by itself."),
@@ -50,10 +50,10 @@ REFUSED: Final = {
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),
     "DO": ("DO is", _PROGRAM),
     "IMPORT": ("IMPORT is", "Copy the data with COPY."),
-    "LISTEN": ("LISTEN is", "Ask a table for new rows regularly."),
+    "LISTEN": ("LISTEN is", "Poll a table for new rows."),
     "LOAD": ("LOAD is", None),
     "LOCK": ("LOCK is", "Transactions are serializable without it. To wait for others, use SELECT ... FOR UPDATE."),
-    "NOTIFY": ("NOTIFY is", "Insert a row into a table that others ask regularly."),
+    "NOTIFY": ("NOTIFY is", "Insert a row into a table that other clients poll."),
     "REFRESH": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "SECURITY": ("SECURITY is", None),
 }

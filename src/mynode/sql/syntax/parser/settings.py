@@ -81,7 +81,7 @@ def _parse_set_constraints(cursor: Cursor, position: int) -> ast.SetConstraints:
 def parse_modes(cursor: Cursor) -> bool:
     """`{READ ONLY | READ WRITE | ISOLATION LEVEL level} [,] ...`. Returns whether the transaction is READ ONLY.
 
-    All isolation levels are accepted and mean SERIALIZABLE, which the SQL standard allows.
+    All isolation levels are accepted and mean SERIALIZABLE, which the SQL standard allows. DEFERRABLE has no effect.
     """
     is_read_only = False
     needs_mode = False
@@ -92,9 +92,9 @@ def parse_modes(cursor: Cursor) -> bool:
                 cursor.expect("WRITE")
         elif cursor.accept_words("ISOLATION", "LEVEL"):
             _skip_isolation_level(cursor)
-        elif needs_mode:
-            raise cursor.error()
-        else:
+        elif not (cursor.accept("DEFERRABLE") or cursor.accept_words("NOT", "DEFERRABLE")):
+            if needs_mode:
+                raise cursor.error()
             return is_read_only
         needs_mode = cursor.accept(",")
 
@@ -151,7 +151,7 @@ def parse_show(cursor: Cursor) -> ast.Show | ast.ShowTables | ast.ShowColumns | 
 
 
 def parse_cancel(cursor: Cursor) -> ast.Query:
-    """`CANCEL number`: cancels the statement of another session, whose number SHOW STATEMENTS tells."""
+    """`CANCEL number`: cancels the statement of another session, by its number in SHOW STATEMENTS."""
     cursor.advance()
     return _query(cursor, f"SELECT pg_cancel_backend({int(cursor.expect(INTEGER).value)}) AS cancelled")
 
@@ -167,10 +167,10 @@ def _parse_name(cursor: Cursor) -> str:
         return "timezone"
     if cursor.symbol == "TRANSACTION" and cursor.accept_words("TRANSACTION", "ISOLATION", "LEVEL"):
         return "transaction_isolation"
-    name = cursor.name("a name of a setting").value
+    name = cursor.name("a setting name").value
     while cursor.symbol == ".":
         cursor.advance()
-        name += f".{cursor.name('a name of a setting').value}"
+        name += f".{cursor.name('a setting name').value}"
     return name.lower()
 
 

@@ -103,7 +103,7 @@ def _parse_table_or_parenthesis(cursor: Cursor) -> ast.TableReference:
 
 
 def _as_table(cursor: Cursor, found: ast.Query | ast.TableReference, position: int) -> ast.TableReference:
-    """What stood in parentheses at `position`, with its alias."""
+    """The query or joins in parentheses at `position`, with its alias."""
     if isinstance(found, ast.Query):
         return ast.DerivedTable(found, *_parse_alias(cursor), position)
     if cursor.symbol == "AS" or cursor.at_name():
@@ -128,7 +128,7 @@ def _parse_parenthesis(cursor: Cursor) -> ast.Query | ast.TableReference:
     else:
         found = _parse_joins(cursor, _parse_table_or_parenthesis(cursor))
         if not isinstance(found, ast.JoinedTables):
-            raise cursor.error(hint="Parentheses stand around joins and queries, not around a table.")
+            raise cursor.error(hint="Put parentheses around joins and queries, not around a table.")
     cursor.expect(")")
     cursor.close(1, tallest_before)
     return found

@@ -148,7 +148,7 @@ def _parse_data_statement(cursor: Cursor) -> ast.DataStatement:
 def _parse_prepare(cursor: Cursor) -> ast.Prepare:
     """`PREPARE name [(type, ...)] AS statement`."""
     position = cursor.advance().position
-    name = cursor.name("a name of a statement").value
+    name = cursor.name("a statement name").value
     types: list[ast.TypeName] = []
     if cursor.accept("("):
         types.append(parse_type(cursor))
@@ -164,7 +164,7 @@ def _parse_prepare(cursor: Cursor) -> ast.Prepare:
 def _parse_execute(cursor: Cursor) -> ast.Execute:
     """`EXECUTE name [(argument, ...)]`."""
     position = cursor.advance().position
-    name = cursor.name("a name of a statement").value
+    name = cursor.name("a statement name").value
     arguments: list[ast.Expression] = []
     if cursor.accept("("):
         arguments.append(parse_expression(cursor))
@@ -179,7 +179,7 @@ def _parse_deallocate(cursor: Cursor) -> ast.Deallocate:
     position = cursor.advance().position
     if cursor.symbol == "PREPARE" and cursor.following.symbol not in (";", END):
         cursor.advance()
-    return ast.Deallocate(None if cursor.accept("ALL") else cursor.name("a name of a statement").value, position)
+    return ast.Deallocate(None if cursor.accept("ALL") else cursor.name("a statement name").value, position)
 
 
 _CHANGES: Final[dict[str, Callable[[Cursor], ast.Insert | ast.Update | ast.Delete]]] = {
