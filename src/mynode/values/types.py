@@ -115,7 +115,7 @@ MAX_PRECISION: Final = 1_000
 MAX_LENGTH: Final = 10_485_760
 """The largest length in VARCHAR(n) and CHAR(n), in characters."""
 MAX_FRACTION_DIGITS: Final = 6
-"""The largest precision in TIMESTAMP(p), TIME(p) and INTERVAL(p): digits for fractions of a second."""
+"""The largest precision in TIMESTAMP(p), TIME(p) and INTERVAL(p). As in PostgreSQL, a larger one is reduced."""
 _REAL_DIGITS: Final = 24
 """FLOAT(n) is a REAL up to this number of bits."""
 
@@ -398,7 +398,7 @@ def _of_length(base: SqlType, name: str, arguments: tuple[int, ...]) -> SqlType:
 
 def _of_precision(base: SqlType, digits: int) -> SqlType:
     first, rest = base.name.split(" ", 1)
-    _check_bounds(f"precision of a {first}", digits, 0, MAX_FRACTION_DIGITS)
+    digits = min(digits, MAX_FRACTION_DIGITS)
     return _modified(base, f"{first}({digits}) {rest}", (digits,))
 
 
@@ -408,9 +408,7 @@ def _interval(fields: str, arguments: tuple[int, ...]) -> SqlType | None:
         return None
     if len(arguments) > 1 or (arguments and not (fields in ("", "SECOND") or fields.endswith("TO SECOND"))):
         raise SqlSyntaxError(f'type modifier is not allowed for type "interval {fields.lower()}"')
-    if arguments:
-        _check_bounds("precision of an interval", arguments[0], 0, MAX_FRACTION_DIGITS)
-    modifiers = (FIELDS[fields], arguments[0] if arguments else FULL_PRECISION)
+    modifiers = (FIELDS[fields], min(arguments[0], MAX_FRACTION_DIGITS) if arguments else FULL_PRECISION)
     return _modified(INTERVAL, interval_name(*modifiers), modifiers)
 
 

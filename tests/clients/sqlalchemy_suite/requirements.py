@@ -39,7 +39,7 @@ precision_numerics_retains_significant_digits reflect_table_options reflect_tabl
 regexp_match regexp_replace repeated_column_foreign_keys savepoints schema_create_delete schemas server_defaults
 skip_autocommit_rollback supports_bitwise_and supports_bitwise_not supports_bitwise_or supports_bitwise_shift
 supports_bitwise_xor supports_distinct_on table_ddl_if_exists table_value_constructor temp_table_names tuple_in
-tuple_in_w_empty computed_columns computed_columns_stored computed_columns_default_persisted
+tuple_in_w_empty computed_columns_stored computed_columns_default_persisted
 computed_columns_reflect_persisted time_timezone datetime_interval indexes_with_expressions
 reflect_indexes_with_expressions index_reflects_included_columns window_functions
 unicode_ddl unique_constraints_reflect_as_index update_from uuid_data_type view_column_reflection view_reflection views
@@ -53,6 +53,11 @@ def _answer(is_open: bool, reason: str) -> property:
 
 
 class Requirements(SuiteRequirements):
+    @property
+    def computed_columns(self) -> Any:
+        """SQLAlchemy warns that PostgreSQL 15 stores all of them."""
+        return exclusions.warns_if("postgresql", ".*VIRTUAL", assert_=False)
+
     def get_isolation_levels(self, config: Any) -> dict[str, object]:
         """All of the dialect's."""
         return {"default": "SERIALIZABLE", "supported": config.db.dialect.get_isolation_level_values(None)}
