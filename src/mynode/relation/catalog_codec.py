@@ -21,7 +21,7 @@
 | foreign key | name, columns (positions), table, referenced (names); on_delete, on_update (default: NO ACTION),     |
 |             | match_full, deferrable, deferred (default: false). The table is given by its key                     |
 | index       | id, name, columns; unique, constraint, building (default: false), condition (SQL text), included     |
-|             | (positions)                                                                                          |
+|             | (positions), classes (operator classes)                                                              |
 | key column  | position (-1 for an expression); descending, nulls_first (default: false), expression (SQL text)     |
 
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
@@ -438,6 +438,7 @@ def _encode_index(index: Index) -> _Fields:
             "constraint_comment": index.constraint_comment,
             "condition": index.condition,
             "included": index.included,
+            "classes": index.classes,
         },
         required=("id",),
     )
@@ -455,6 +456,7 @@ def _decode_index(fields: _Fields) -> Index:
         fields.get("constraint_comment"),
         fields.get("condition"),
         fields.get("included", ()),
+        fields.get("classes", ()),
     )
 
 

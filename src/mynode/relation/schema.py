@@ -167,6 +167,7 @@ class Index(Frozen):
         is_constraint: the index belongs to a UNIQUE constraint of the same name.
         is_ready: False while the index is being built; changes of rows maintain it, but no query uses it yet.
         comment, constraint_comment: as for a `PrimaryKey`.
+        classes: the declared operator class of each column; empty if none has one. Only `pg_catalog` uses them.
         condition: SQL text. If it is given, the index has only the rows for which it is TRUE.
         included: positions of the columns of INCLUDE, which have no effect.
     """
@@ -181,6 +182,7 @@ class Index(Frozen):
     constraint_comment: str | None = None
     condition: str | None = None
     included: tuple[int, ...] = ()
+    classes: tuple[str | None, ...] = ()
 
     @property
     def expressions(self) -> tuple[str, ...]:

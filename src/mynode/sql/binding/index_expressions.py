@@ -61,6 +61,8 @@ def shown_index(table: Table, index: Index) -> BoundIndex:
 
 def column_types(table: Table, index: Index) -> list[SqlType]:
     """The types of the index's columns."""
+    if not index.expressions:
+        return [table.columns[column.position].type for column in index.columns]
     bound = bound_index(table, index, ColumnIds().of_table(table, table.name))
     return [
         key.type if column.expression is not None else table.columns[column.position].type

@@ -17,7 +17,7 @@ from mynode.relation.schema import (
     Table,
 )
 from mynode.sql.binding.definition_text import definition_text, key_text, pretty_text
-from mynode.sql.binding.index_expressions import bind_index_expression, in_utc, shown_index
+from mynode.sql.binding.index_expressions import bind_index_expression, column_types, in_utc, shown_index
 from mynode.sql.binding.names import shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
@@ -28,13 +28,23 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.tokens import tokenize
+from mynode.values.types import TEXTS
+
+
+def pattern_classes(table: Table, index: Index | PrimaryKey) -> list[str | None]:
+    """For each column of an index, its operator class, unless this is the default for the type."""
+    if isinstance(index, PrimaryKey) or not index.classes:
+        return [None] * len(index.columns)
+    declared = zip(index.classes, column_types(table, index), strict=True)
+    return [name if name and "_pattern_" in name and type_.base in TEXTS else None for name, type_ in declared]
 
 
 def index_columns(table: Table, index: Index | PrimaryKey, *, pretty: bool = False) -> str:
     """The columns of an index, as in CREATE INDEX."""
     parts = []
-    for column, text in zip(key_columns(index), _keys(table, index, pretty=pretty), strict=True):
-        part = text + (" DESC" if column.descending else "")
+    texts = _keys(table, index, pretty=pretty)
+    for column, text, name in zip(key_columns(index), texts, pattern_classes(table, index), strict=True):
+        part = text + (f" {name}" if name else "") + (" DESC" if column.descending else "")
         if column.nulls_first != column.descending:
             part += " NULLS FIRST" if column.nulls_first else " NULLS LAST"
         parts.append(part)

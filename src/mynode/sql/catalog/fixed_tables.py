@@ -35,6 +35,7 @@ _OPERATOR_CLASSES: Final = (
     *((10044, "varchar_ops", 1994, 25, False), (10065, "uuid_ops", 2968, 2950, True)),
 )
 """The operator classes of B-trees: oid, name, family, type, and whether it is the default for the type."""
+_CLASS_OF_NAME: Final = {name: oid for oid, name, *_ in _OPERATOR_CLASSES}
 _CLASS_OF_TYPE: Final = {type_: oid for oid, _, _, type_, is_default in _OPERATOR_CLASSES if is_default}
 _OF_TEXTS: Final = 3126
 _OF_ARRAYS: Final = 10000
@@ -56,8 +57,10 @@ _FAMILIES: Final = {
 }
 
 
-def operator_class(type_: SqlType) -> int:
-    """The oid of the operator class with which an index orders values of this type."""
+def operator_class(type_: SqlType, declared: str | None) -> int:
+    """The oid of the declared operator class, or of the default for this type."""
+    if declared in _CLASS_OF_NAME:
+        return _CLASS_OF_NAME[declared]
     return _OF_ARRAYS if type_.base in ARRAYS else _CLASS_OF_TYPE.get(type_.oid, _OF_TEXTS)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import abc
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from typing import Final
 
@@ -30,6 +30,7 @@ from mynode.sql.catalog.definitions import (
     index_condition,
     index_definition,
     index_expressions,
+    pattern_classes,
 )
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import BTREE, HEAP, operator_class
@@ -106,8 +107,8 @@ def _system_columns(name: str) -> list[Column]:
     return [Column(column.name, column.type, column.not_null, 0) for column in system_tables()[name].columns]
 
 
-def _attributes(objects: CatalogObjects) -> Iterator[Row]:
-    for relation in objects.relations.values():
+def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
+    for relation in relations:
         pause_if_due()
         for number, column in enumerate(_columns(relation), 1):
             type_, known = column.type, facts_of(column.type)
@@ -165,7 +166,7 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             *(isinstance(index, PrimaryKey) or index.is_unique, is_key, True, is_ready, True, True),
             Vector(position + 1 for position in (*(column.position for column in columns), *included)),
             Vector(facts_of(type_).collation for type_ in types),
-            Vector(map(operator_class, types)),
+            Vector(map(operator_class, types, pattern_classes(table, index))),
             Vector(column.descending + 2 * column.nulls_first for column in columns),
             *(index_expressions(table, index), index_condition(table, index)),
         )
@@ -284,7 +285,8 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_attribute": Filling(
         "attrelid attname atttypid attstattarget attlen attnum attndims attcacheoff atttypmod attbyval attalign "
         "attstorage attnotnull atthasdef attidentity attgenerated attislocal attcollation",
-        _attributes,
+        lambda objects: _attributes(objects.relations.values()),
+        of_relation=lambda relation: _attributes([relation]),
     ),
     "pg_catalog.pg_attrdef": Filling("oid adrelid adnum adbin", _defaults),
     "pg_catalog.pg_index": Filling(

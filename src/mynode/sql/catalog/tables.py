@@ -7,9 +7,10 @@ is computed on first use. So no search reads all rows, even with many tables.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from difflib import get_close_matches
+from functools import cache
 from operator import itemgetter
 from typing import Final
 
@@ -24,7 +25,7 @@ from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.information_schema import INFORMATION_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import RELATION_TABLES
-from mynode.sql.catalog.system_tables import PG_CATALOG, SystemTable, system_tables
+from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.types import Row, Value
@@ -60,11 +61,18 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
 
 def system_rows(name: str, objects: CatalogObjects) -> Sequence[Row]:
     """All rows of a system table."""
-    return objects.kept(name, lambda: list(_made(system_tables()[name], objects)))
+    return objects.kept(name, lambda: list(_computed(name, objects)))
 
 
 def system_rows_with(name: str, place: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
     """The rows with this value in the column at position `place`."""
+    filling = FILLINGS.get(name)
+    if place == 0 and filling is not None and filling.of_relation is not None and isinstance(value, int):
+        relation = objects.relations.get(value)
+        if relation is None:
+            return ()
+        rows = _completed(name, filling.columns, filling.of_relation(relation))
+        return objects.kept((name, place, value), lambda: list(rows))
 
     def by_value() -> dict[Value, list[Row]]:
         found: defaultdict[Value, list[Row]] = defaultdict(list)
@@ -85,21 +93,27 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime, *, is_
         rows = [(*setting, "user" if can_be_set else "internal") for *setting, can_be_set in settings.listed()]
     else:
         columns, rows = settings.live_rows(name, now, is_operator=is_operator)
-    return list(_completed(system_tables()[name], columns, rows))
+    return list(_completed(name, columns, rows))
 
 
-def _made(table: SystemTable, objects: CatalogObjects) -> Iterator[Row]:
-    filling = FILLINGS.get(table.full_name)
-    return iter(()) if filling is None else _completed(table, filling.columns, filling.rows(objects))
+def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
+    filling = FILLINGS.get(name)
+    return iter(()) if filling is None else _completed(name, filling.columns, filling.rows(objects))
 
 
-def _completed(table: SystemTable, columns: str, rows: Iterable[Row]) -> Iterator[Row]:
+def _completed(name: str, columns: str, rows: Iterable[Row]) -> Iterator[Row]:
     """The rows with a value for every column. The given rows have only values for `columns`."""
-    given = columns.split()
-    rest = [column for column in table.columns if column.name not in given]
-    places = {name: place for place, name in enumerate((*given, *(column.name for column in rest)))}
-    in_order = itemgetter(*(places[column.name] for column in table.columns))
-    fillers = tuple(column.filler for column in rest)
+    complete = _completer(name, columns)
     for row in rows:
         pause_if_due()
-        yield in_order((*row, *fillers))
+        yield complete(row)
+
+
+@cache
+def _completer(name: str, columns: str) -> Callable[[Row], Row]:
+    table, given = system_tables()[name], columns.split()
+    rest = [column for column in table.columns if column.name not in given]
+    names = [*given, *(column.name for column in rest)]
+    in_order = itemgetter(*(names.index(column.name) for column in table.columns))
+    fillers = tuple(column.filler for column in rest)
+    return lambda row: in_order((*row, *fillers))

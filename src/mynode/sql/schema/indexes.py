@@ -70,6 +70,8 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
         condition = _NEVER
         tables.notices.append(Notice(_GIN_IS_EMPTY, "01000", "WARNING"))
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included)
+    if any(classes := tuple(column.operator_class for column in statement.columns)):
+        draft = replace(draft, classes=classes)
     if statement.name is None:
         names = default_names(table.name, column_names(table, draft), _INDEX)
         drafts = (replace(draft, name=name) for name in names)

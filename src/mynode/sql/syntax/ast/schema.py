@@ -456,6 +456,7 @@ class IndexColumn:
     value: Identifier | StoredExpression
     descending: bool
     nulls_first: bool | None
+    operator_class: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,9 +13,9 @@ from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_column,
     parse_columns,
+    parse_operator_class,
     parse_table,
     skip_only,
-    skip_operator_class,
     skip_storage_parameters,
 )
 from mynode.sql.syntax.parser.order import parse_direction
@@ -53,10 +53,9 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     if cursor.token.value == "include":
         cursor.advance()
         included = parse_columns(cursor)
-    if cursor.accept_words("NULLS", "NOT"):
+    if cursor.accept("NULLS") and not cursor.accept("DISTINCT"):
+        cursor.expect("NOT")
         raise cursor.unsupported("NULLS NOT DISTINCT is")
-    if cursor.token.value == "distinct":
-        cursor.advance()
     if cursor.accept("WITH"):
         skip_storage_parameters(cursor)
     if cursor.token.value == "tablespace":
@@ -102,6 +101,5 @@ def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:
         value = parse_column(cursor)
     if cursor.accept("COLLATE"):
         parse_collation(cursor)
-    if cursor.symbol == IDENTIFIER:
-        skip_operator_class(cursor)
-    return ast.IndexColumn(value, *parse_direction(cursor))
+    operator_class = parse_operator_class(cursor) if cursor.symbol == IDENTIFIER else None
+    return ast.IndexColumn(value, *parse_direction(cursor), operator_class)

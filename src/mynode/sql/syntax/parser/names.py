@@ -115,13 +115,14 @@ _OPERATOR_CLASSES: Final = frozenset(
 )
 
 
-def skip_operator_class(cursor: Cursor) -> None:
+def parse_operator_class(cursor: Cursor) -> str:
     """`[schema.]class` after a column of an index. It has no effect, because each type has only one order here."""
     name = parse_table(cursor)
     if name.name not in _OPERATOR_CLASSES:
         raise UndefinedObjectError(
             f'operator class "{name.name}" does not exist for access method "btree"', position=name.position
         )
+    return name.name
 
 
 def parse_cascade(cursor: Cursor) -> bool:
