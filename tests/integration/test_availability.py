@@ -10,7 +10,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.base.errors import MyNodeError
+from mynode.base.disk_memory import Operation
+from mynode.base.errors import DiskFullError, MyNodeError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
@@ -42,8 +43,14 @@ async def pause(cluster: InProcessCluster, leader: NodeId) -> None:
 
 
 async def fill_two(cluster: InProcessCluster, leader: NodeId) -> None:
-    for node in (leader, leader % 5 + 1):
-        cluster.disks[node].capacity_bytes = 0
+    """The leader and its first choice as a successor. Not even space that was reserved can be written."""
+
+    def refuse(operation: Operation, name: str) -> None:
+        if operation is Operation.WRITE:
+            raise DiskFullError(f"cannot write {name}")
+
+    for node in (leader, min(cluster.nodes.keys() - {leader})):
+        cluster.disks[node].meet_faults = refuse  # type: ignore[method-assign]
 
 
 async def kill_all(cluster: InProcessCluster, leader: NodeId) -> None:
@@ -54,7 +61,7 @@ async def kill_all(cluster: InProcessCluster, leader: NodeId) -> None:
 
 @pytest.mark.parametrize(
     ("break_", "limit_s"),
-    [(kill_leader, 1.0), (kill_two, 1.0), (isolate, 1.5), (pause, 1.5), (fill_two, 1.0), (kill_all, 2.5)],
+    [(kill_leader, 1.0), (kill_two, 1.0), (isolate, 1.5), (pause, 1.5), (fill_two, 0.5), (kill_all, 2.5)],
 )
 def test_writes_go_on(break_: Break, limit_s: float) -> None:
     silences = [trio.run(longest_silence, break_, seed, clock=MockClock(autojump_threshold=0)) for seed in SEEDS]

@@ -462,7 +462,13 @@ class Leadership:
         self._transfer_told = False
 
     def _tell_successor(self, to: NodeId) -> None:
-        if not self._transfer_told and self.progress[to].match_index == self._state.log.last_index:
+        """Unless an operator has named the successor, it is the first voter to catch up: `to` may have a full disk."""
+        if self._transfer_told:
+            return
+        best = None if any(self._transfer_asked) else self.successor()
+        if best is not None and self.progress[best].match_index > self.progress[to].match_index:
+            to = self._transfer_to = best
+        if self.progress[to].match_index == self._state.log.last_index:
             self._transfer_told = True
             self._lease.give_up()
             self._state.send(to, TimeoutNow(self._state.term))

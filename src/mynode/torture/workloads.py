@@ -17,7 +17,7 @@ from mynode.torture.checkers import (
     check_single_registers,
     check_unique,
 )
-from mynode.torture.databases import Call, Database, Rows
+from mynode.torture.databases import Call, Database, NotDone, Rows, Surprise
 from mynode.torture.dependencies import check_lists, check_registers
 from mynode.torture.history import Anomaly, MicroOperation, Operation, Value
 
@@ -354,7 +354,12 @@ class SchemaChanges(Workload):
         return change, "element" if "index" in change else random.choice(("list", "cell", "account", "element"))
 
     async def run(self, database: Database, function: str, asked: Value) -> Value:
-        await database.execute(self._CHANGES[function].format(asked))
+        try:
+            await database.execute(self._CHANGES[function].format(asked))
+        except Surprise as error:
+            if "dropped while it was built" in str(error):  # by another client
+                raise NotDone(str(error)) from error
+            raise
         return asked
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
