@@ -63,8 +63,9 @@ BUGS = {
             CheckpointerActor,
             "_checkpoint",
             "await self._run_blocking(checkpoint.commit)",
-            "await self._raft.send(CheckpointDone(checkpoint.applied_index, checkpoint.applied_index)); "
-            "await self._run_blocking(checkpoint.commit)",
+            "from mynode.actors.protocol import CutLog; index = checkpoint.applied_index; "
+            "await self._raft.send(CheckpointDone(index, index)); await self._log_store.send(CutLog(index, index)); "
+            "await trio.sleep(0.02); await self._run_blocking(checkpoint.commit)",  # a long sync
         ),
         Bug("a checkpoint points to pages that are not durable", PageCheckpoint, "commit", "self._file.sync()", "pass"),
         Bug("a term or vote is not written", RaftLog, "_encode", "persist.hard_state is not None", "False"),

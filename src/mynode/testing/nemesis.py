@@ -53,17 +53,13 @@ class Nemesis:
     async def harm(self, steps: int) -> None:
         """Inject `steps` faults, with a random pause before each."""
         processes: list[_Act] = [self._crash, self._kill, self._stop, self._pause, self._skew]
-        disks: list[_Act] = [
-            self._fail_sync,
-            self._lose_power,
-            partial(self._lose_power, in_checkpoint=True),
-            self._fill,
-        ]
+        disks: list[_Act] = [self._fail_sync, self._lose_power, self._fill]
+        checkpoints: list[_Act] = [partial(self._lose_power, in_checkpoint=True)]
         links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up]
         operators: list[_Act] = [self._transfer, self._add, self._remove, self._black_out]
         for _ in range(steps):
             await trio.sleep(self._random.uniform(0.1, 1.5))
-            act = self._random.choice(self._random.choice([processes, disks, links, operators]))
+            act = self._random.choice(self._random.choice([processes, disks, checkpoints, links, operators]))
             with suppress(MyNodeError), trio.move_on_after(5):
                 await act()
         await trio.sleep(0.5)

@@ -133,6 +133,11 @@ class Lists(_Transactions):
         "CREATE TABLE item (list INTEGER, position INTEGER, element INTEGER NOT NULL, PRIMARY KEY (list, position))",
     )
 
+    def choose(self, random: Random) -> Plan:
+        if random.random() < 0.4:  # single statements that conflict go to the hot lane
+            return "txn", tuple(self._writing(self._keys.take(random)))
+        return super().choose(random)
+
     def _read(self, key: int) -> Call:
         if key % 2:
             return "SELECT element FROM item WHERE list = $1 ORDER BY position", (key,)
