@@ -134,7 +134,7 @@ export class Ring {
     const arrival = { transform: at(isLost ? length / 2 : length - NODE_RADIUS), opacity: isLost ? 0 : 1 };
     const flight = dot.animate([{ transform: at(NODE_RADIUS), opacity: 1 }, arrival], {
       duration: isLost ? FLIGHT_MS / 2 : FLIGHT_MS,
-      delay: 150 * Math.random(),
+      delay: 330 * Math.random(),
       fill: "both",
       easing: "linear",
     });
