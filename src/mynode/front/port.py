@@ -165,6 +165,7 @@ class _Port:
                         return
                     context = self._certificates.for_server()
                 elif not self._allows_plain and protocol in _REFUSALS:
+                    await stream.receive_some()  # Closing with unread bytes would reset the connection, reason and all.
                     await stream.send_all(_REFUSALS[protocol])
                     return
                 if protocol == GRPC:

@@ -2,8 +2,8 @@
 
 Everything is as of one version: the schema is read in one transaction, and the rows with AS OF SYSTEM TIME.
 
-The SQL creates the tables first, then fills them, and adds foreign keys, indexes and views at the end. So the order of
-the tables does not matter, and each index is built only once.
+The SQL creates schemas, types, sequences and tables first, then fills the tables, and adds indexes, foreign keys and
+views at the end. So the order of the tables does not matter, and each index is built only once.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import sys
 from collections.abc import AsyncIterator, Iterable
 from contextlib import ExitStack
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import BinaryIO, Final, Literal
 
 import trio
@@ -34,26 +35,36 @@ _COPY_BYTES: Final = 2 * MIB
 """After this much data, a new COPY begins, since each is one transaction in MyNode (`limits.MAX_WRITES_BYTES`)."""
 _TIMEOUT_S: Final = 24 * 3600.0
 
-_RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind, relname FROM pg_class AS c
+_RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
-    WHERE relkind IN ('r', 'v') AND relpersistence <> 't'
+    WHERE relkind IN ('r', 'v', 'S') AND relpersistence <> 't'
         AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY c.oid"""
-_COLUMNS: Final = """SELECT attrelid::text, quote_ident(attname), attname, format_type(atttypid, atttypmod),
+_COLUMNS: Final = """SELECT attrelid::text, quote_ident(attname), format_type(atttypid, atttypmod),
     CASE WHEN attnotnull THEN ' NOT NULL' ELSE '' END, attidentity, attgenerated,
     coalesce(pg_get_expr(adbin, adrelid), '')
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum"""
 _CONSTRAINTS: Final = """SELECT conrelid::text, quote_ident(conname), contype, pg_get_constraintdef(oid)
     FROM pg_constraint ORDER BY contype = 'p' DESC, conname"""
-_INDEXES: Final = """SELECT pg_get_indexdef(indexrelid) FROM pg_index
+_INDEXES: Final = """SELECT indrelid::text, pg_get_indexdef(indexrelid) FROM pg_index
     WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conindid = indexrelid AND contype IN ('p', 'u', 'x'))
     ORDER BY indexrelid"""
+_SCHEMAS: Final = """SELECT format('CREATE SCHEMA %I', nspname) FROM pg_namespace
+    WHERE nspname !~ '^pg_' AND nspname NOT IN ('public', 'information_schema') ORDER BY 1"""
+_ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
+        (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
+    FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'e' ORDER BY 1"""
+_SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
+        format('START %s INCREMENT %s MINVALUE %s MAXVALUE %s%s', seqstart, seqincrement, seqmin, seqmax,
+            CASE WHEN seqcycle THEN ' CYCLE' END),
+        coalesce(deptype, ''), refobjid::regclass::text || '.' || quote_ident(attname)
+    FROM pg_sequence LEFT JOIN pg_depend ON objid = seqrelid AND classid = 'pg_class'::regclass AND refobjsubid > 0
+    LEFT JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid ORDER BY seqrelid"""
 
 
 class _Table(Frozen):
     name: str
     """As SQL needs it."""
-    file_name: str
     columns: list[str]
     """The columns that are not generated."""
     create: str
@@ -62,9 +73,9 @@ class _Table(Frozen):
 
 
 class _Schema(Frozen):
+    before: list[str]
     tables: list[_Table]
-    indexes: list[str]
-    views: list[str]
+    after: list[str]
     version: Version
 
 
@@ -80,7 +91,12 @@ def export(target: str, database: str, path: Path | None, kind: Literal["sql", "
         raise ConfigError(f"{path} exists already")
     if kind == "csv" and path is None:
         raise ConfigError("CSV needs a directory", hint="Add --output DIR.")
-    trio.run(_export, target, database, path, kind)
+    if path is None:
+        trio.run(_export, target, database, None, kind)
+    else:
+        with TemporaryDirectory(prefix=f"{path.name}.unfinished-", dir=path.parent) as draft:
+            trio.run(_export, target, database, Path(draft, path.name), kind)
+            Path(draft, path.name).rename(path)
     return EXIT_DONE
 
 
@@ -91,7 +107,8 @@ async def _export(target: str, database: str, path: Path | None, kind: str) -> N
         if kind == "csv" and path is not None:
             await trio.Path(path).mkdir(parents=True)
             for table in schema.tables:
-                with (path / f"{table.file_name}.csv").open("wb") as file:
+                file_name = table.name.replace('"', "").replace("/", "%2F")  # A name must not lead elsewhere.
+                with (path / f"{file_name}.csv").open("xb") as file:
                     await _write_csv(client, table, schema.version, file, progress)
         else:
             with ExitStack() as opened:
@@ -115,7 +132,7 @@ async def _write_sql(client: Client, schema: _Schema, file: BinaryIO, progress: 
     def write(statements: Iterable[str]) -> None:
         file.writelines(f"{statement};\n".encode() for statement in statements)
 
-    write(table.create for table in schema.tables)
+    write(schema.before)
     options = _options("")
     for table in schema.tables:
         begin = f"COPY {table.name} ({', '.join(table.columns)}) FROM stdin;\n".encode()
@@ -132,9 +149,7 @@ async def _write_sql(client: Client, schema: _Schema, file: BinaryIO, progress: 
             progress.add(len(rows), len(data))
         if size:
             file.write(b"\\.\n")
-    write(statement for table in schema.tables for statement in table.after)
-    write(schema.indexes)
-    write(schema.views)
+    write(schema.after)
     file.flush()
 
 
@@ -168,33 +183,51 @@ async def _read_schema(client: Client) -> _Schema:
         version = (await session.execute("SELECT 1")).version
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
+        before = [row[0] for query in (_SCHEMAS, _ENUMS) for row in await texts(query)]
+        names = {oid: name for oid, name, _ in relations}
+        after = [create for oid, create in indexes if oid in names]
+        identities: dict[str, str] = {}
+        for oid, type_name, options, dependence, column in await texts(_SEQUENCES):
+            if (name := names.get(oid)) is None:
+                continue
+            if dependence == "i":
+                identities[column] = f"SEQUENCE NAME {name} {options}"
+            else:
+                before.append(f"CREATE SEQUENCE {name} AS {type_name} {options}")
+            if dependence == "a":
+                after.append(f"ALTER SEQUENCE {name} OWNED BY {column}")
+            ((last, is_called),) = await texts(f"SELECT last_value, is_called::text FROM {name}")
+            after.append(f"SELECT setval({_literal(name)}, {last}, {is_called})")
         views = {
             name: (await texts("SELECT pg_get_viewdef(?::oid)", oid))[0][0]
-            for oid, name, kind, _ in relations
+            for oid, name, kind in relations
             if kind == "v"
         }
     tables = [
         _table(
-            *(name, file_name),
+            *(name, identities),
             [row[1:] for row in columns if row[0] == oid],
             [row[1:] for row in constraints if row[0] == oid],
         )
-        for oid, name, kind, file_name in relations
+        for oid, name, kind in relations
         if kind == "r"
     ]
-    return _Schema(tables, [row[0] for row in indexes], _in_order(views), version)
+    before += [table.create for table in tables]
+    after += [statement for table in tables for statement in table.after]
+    return _Schema(before, tables, [*after, *_in_order(views)], version)
 
 
-def _table(name: str, file_name: str, columns: list[tuple[str, ...]], constraints: list[tuple[str, ...]]) -> _Table:
+def _table(
+    name: str, identities: dict[str, str], columns: list[tuple[str, ...]], constraints: list[tuple[str, ...]]
+) -> _Table:
     parts, after = [], []
-    for column, plain_name, type_name, not_null, identity, generated, default in columns:
+    for column, type_name, not_null, identity, generated, default in columns:
         value = f" DEFAULT {default}" if default else ""
         if generated:
             value = f" GENERATED ALWAYS AS ({default}) STORED"
         if identity:
             value = f" GENERATED {'ALWAYS' if identity == 'a' else 'BY DEFAULT'} AS IDENTITY"
-            sequence = f"pg_get_serial_sequence({_literal(name)}, {_literal(plain_name)})"
-            after.append(f"SELECT setval({sequence}, max({column})) FROM {name}")
+            value += f"\n        ({identities[f'{name}.{column}']})"
         parts.append(f"{column} {type_name}{value}{not_null}")
     for constraint, kind, definition in constraints:
         if kind == "f":
@@ -202,8 +235,8 @@ def _table(name: str, file_name: str, columns: list[tuple[str, ...]], constraint
         elif kind in ("p", "u", "c"):
             parts.append(f"CONSTRAINT {constraint} {definition}")
     create = f"CREATE TABLE {name} (\n    " + ",\n    ".join(parts) + "\n)"
-    copied = [column for column, _, _, _, _, generated, _ in columns if not generated]
-    return _Table(name, file_name, copied, create, after)
+    copied = [column for column, _, _, _, generated, _ in columns if not generated]
+    return _Table(name, copied, create, after)
 
 
 def _literal(text: str) -> str:

@@ -19,8 +19,8 @@ async def stale_read(stage: Stage) -> None:
     with_it, *others = [node for node in stage.cluster.nodes if node != old]
     stage.step(
         "The leader is cut off",
-        f"The network breaks in two: nodes {old} and {with_it} here, three nodes there. Node {old} leads a minority now, "
-        "so it can commit nothing. After a second, it gives up.",
+        f"The network breaks in two: nodes {old} and {with_it} here, three nodes there. Node {old} leads a minority "
+        "now, so it can commit nothing. After a second, it gives up.",
     )
     stage.cluster.network.partition([old, with_it], others)
     await stage.until(lambda: any(stage.cluster.nodes[node].raft.status().leader in others for node in others))

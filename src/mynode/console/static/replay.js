@@ -149,6 +149,7 @@ export async function showLessons(root) {
     const [file] = event.target.files;
     try {
       new Replay(root, file.name, await file.text());
+      history.pushState(null, "", "#lessons/recording");
     } catch (error) {
       find("problem").textContent = error.message;
     }

@@ -11,7 +11,10 @@ const RADII = { received: 8, planned: 8, committed: 11, applied: 7.5 };
 const REPLY_AT = 0.8;
 
 // `steps` are objects with ms, node, step, sentence, chapter and function; see console/statements.py.
-export function timeline(steps, roomWidth) {
+export function timeline(all, roomWidth) {
+  const steps = ofLastEntry(all);
+  const entries = all.filter(({ step }) => step === "proposed").length;
+  const note = `The statement needed ${entries} entries, to reserve numbers or to try again after a conflict. This is the last one.`;
   const WIDTH = Math.max(320, Math.min(roomWidth, 1150));
   const last = steps.at(-1).ms;
   const reply = steps.find((step) => step.step === "answered")?.ms ?? last;
@@ -39,8 +42,10 @@ export function timeline(steps, roomWidth) {
       ),
     ),
   );
-  return html("div", { class: "timeline" }, picture, explanations(steps, nodes, picture));
+  return html("div", { class: "timeline" }, entries > 1 ? html("p", { class: "hint" }, note) : null, picture, explanations(steps, nodes, picture));
 }
+
+const ofLastEntry = (steps) => steps.filter((one) => one === steps.findLast(({ node, step }) => node === one.node && step === one.step));
 
 const lane = (node, y) =>
   svg("g", {}, svg("line", { class: "lane", x1: LEFT, x2: "99%", y1: y, y2: y }), svg("text", { x: 0, y: y + 4 }, `node ${node}`));
