@@ -30,8 +30,8 @@ COPY "A tree" FROM stdin CSV;
 
 EXPORTED = r"""CREATE SCHEMA far;
 CREATE TYPE far.mood AS ENUM ('it''s fine', 'bad');
-CREATE SEQUENCE far.down AS bigint START -1 INCREMENT -2 MINVALUE -9 MAXVALUE -1 CYCLE;
 CREATE SEQUENCE far.city_id_seq AS integer START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647;
+CREATE SEQUENCE far.down AS bigint START -1 INCREMENT -2 MINVALUE -9 MAXVALUE -1 CYCLE;
 CREATE TABLE city (
     id integer GENERATED ALWAYS AS IDENTITY
         (SEQUENCE NAME city_id_seq START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647) NOT NULL,
@@ -65,9 +65,9 @@ COPY far.city (id, mood) FROM stdin;
 \.
 CREATE INDEX by_date ON public."A tree" USING btree (at);
 SELECT setval('city_id_seq', 32, true);
-SELECT setval('far.down', -1, false);
 ALTER SEQUENCE far.city_id_seq OWNED BY far.city.id;
 SELECT setval('far.city_id_seq', 16, true);
+SELECT setval('far.down', -1, false);
 ALTER TABLE "A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city) REFERENCES city(id) ON DELETE CASCADE;
 CREATE VIEW z_view AS SELECT city.id, city.name FROM city WHERE id > 1;
 CREATE VIEW a_view AS SELECT name FROM z_view;

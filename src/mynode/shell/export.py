@@ -59,7 +59,7 @@ _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
             CASE WHEN seqcycle THEN ' CYCLE' END),
         coalesce(deptype, ''), refobjid::regclass::text || '.' || quote_ident(attname)
     FROM pg_sequence LEFT JOIN pg_depend ON objid = seqrelid AND classid = 'pg_class'::regclass AND refobjsubid > 0
-    LEFT JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid ORDER BY seqrelid"""
+    LEFT JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid ORDER BY seqrelid::regclass::text"""
 
 
 class _Table(Frozen):
