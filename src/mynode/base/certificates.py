@@ -17,13 +17,9 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-import structlog
-
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
 from mynode.base.seldom import Seldom
-
-log = structlog.get_logger(__name__)
 
 GRPC: Final = "h2"
 HTTP: Final = "http/1.1"
@@ -95,19 +91,20 @@ class Certificates:
     def _current(self, make: Callable[[], ssl.SSLContext]) -> ssl.SSLContext:
         stamp = [_stamp(file) for file in (self._ca, self._cert, self._key) if file is not None]
         kept = self._kept.get(make)
-        if kept is not None and kept[0] == stamp:
+        if kept is None:
+            kept = self._kept[make] = stamp, make()
+        if kept[0] == stamp:
             return kept[1]
+        import structlog  # Only for a renewal: this import would be a quarter of the time of `mynode status`.
+
+        log = structlog.get_logger(__name__)
         try:
             context = make()
         except ConfigError as error:
-            if kept is None:
-                raise
-            left_out = self._seldom.due("renewal")
-            if left_out is not None:
+            if (left_out := self._seldom.due("renewal")) is not None:
                 log.warning("new certificate not used", reason=error.message, **left_out)
             return kept[1]
-        if kept is not None:
-            log.info("certificate renewed", file=str(self._cert or self._ca))
+        log.info("certificate renewed", file=str(self._cert or self._ca))
         self._kept[make] = stamp, context
         return context
 
