@@ -25,14 +25,13 @@ from mynode.base.errors import DataDirectoryError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MIB
 from mynode.raft.effects import HardState, Persist
-from mynode.storage.data_directory import DataDirectory
+from mynode.storage.data_directory import UNFINISHED, DataDirectory
 from mynode.storage.incoming_snapshot import INSTALL_NAME, finish_install
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME, META_PAGES, PAGE_BYTES
 from mynode.storage.pages.page_file import PageFile
 from mynode.storage.raft_log import RaftLog
 
-_UNFINISHED: Final = "unfinished"
 _STEP_BYTES: Final = 16 * MIB
 """After this many bytes, the tree is written to the disk, so that it need not fit into the memory."""
 _CACHE_BYTES: Final = 16 * MIB
@@ -46,7 +45,7 @@ def new_directory(directory: Path) -> Iterator[Path]:
     Raises:
         DataDirectoryError: `directory` is not empty, or cannot be used.
     """
-    draft = directory / _UNFINISHED
+    draft = directory / UNFINISHED
     with ExitStack() as opened:
         try:
             directory.mkdir(parents=True, exist_ok=True)

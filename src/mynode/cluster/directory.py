@@ -27,6 +27,7 @@ from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
+from mynode.storage.data_directory import UNFINISHED
 
 
 class ClusterPlan(Frozen):
@@ -71,6 +72,10 @@ def open_cluster_directory(directory: Path, members: Mapping[NodeId, Address]) -
     Raises `DataDirectoryError` if it cannot be written, belongs to a cluster of another size, or is in use.
     """
     try:
+        if (directory / UNFINISHED).exists():
+            raise DataDirectoryError(
+                f"the restore or recovery into {directory} has not finished", hint="Wait for it, or run it again."
+            )
         directory.mkdir(parents=True, exist_ok=True)
         lock = (directory / "cluster.lock").open("w")
     except OSError as error:

@@ -36,6 +36,8 @@ from mynode.storage.raft_log import RaftLog
 from mynode.storage.raft_log.format import encode_header, segment_name, segment_sequence
 
 FORMAT_VERSION: Final = 2
+UNFINISHED: Final = "unfinished"
+"""The folder in which a restore prepares data directories, until all are complete."""
 IDENTITY_FILE: Final = "identity"
 LOCK_FILE: Final = "lock"
 _NEW_IDENTITY_FILE: Final = "identity.new"

@@ -80,3 +80,9 @@ def test_a_taken_port_is_named() -> None:
 def test_impossible_clusters_are_refused(nodes: int, base_port: int) -> None:
     with pytest.raises(ConfigError):
         local_members(nodes, base_port)
+
+
+def test_an_interrupted_restore_does_not_become_an_empty_cluster(tmp_path: Path) -> None:
+    (tmp_path / "unfinished").mkdir()
+    with pytest.raises(DataDirectoryError, match="not finished"), open_cluster_directory(tmp_path, local_members(1, 1)):
+        pass
