@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import ssl
+from contextlib import suppress
 
 import trio
 
@@ -24,8 +26,24 @@ class ClientStream:
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
-        self.receive_some = stream.receive_some
-        self.send_all = stream.send_all
+
+    async def receive_some(self, max_bytes: int) -> bytes | bytearray:
+        """Wait first and read then: right after a reply, a read would find nothing and waste a system call."""
+        stream = self._stream
+        if type(stream) is trio.SocketStream and (descriptor := stream.socket.fileno()) >= 0:
+            await trio.lowlevel.wait_readable(descriptor)
+            with suppress(OSError):  # Trio tries again, and reports a broken connection in its usual way.
+                return os.read(descriptor, max_bytes)
+        return await stream.receive_some(max_bytes)
+
+    async def send_all(self, data: bytes | bytearray | memoryview) -> None:
+        """Send without a task switch if the socket takes everything at once."""
+        stream, sent = self._stream, 0
+        if type(stream) is trio.SocketStream:
+            with suppress(OSError):
+                sent = os.write(stream.socket.fileno(), data)
+        if sent < len(data):
+            await stream.send_all(data[sent:])
 
     @property
     def caller(self) -> Caller:
@@ -48,5 +66,3 @@ class ClientStream:
         if not nothing_waits:
             raise ProtocolViolationError("received unencrypted data after SSL request")
         self._stream = await encrypted(self._stream, context)
-        self.receive_some = self._stream.receive_some
-        self.send_all = self._stream.send_all

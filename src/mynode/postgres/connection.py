@@ -69,6 +69,7 @@ _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 _COUNTED_BYTES: Final = 128 * KIB
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
+_OF_UNNAMED_PORTAL: Final = (Execute("", 0), Describe(True, ""))
 _FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
 
 
@@ -117,12 +118,11 @@ class PostgresConnection:
 
     def _can_overtake(self, request: Request | None) -> bool:
         """Whether the request can be carried out while earlier statements still run."""
-        match request:
-            case Parse(statement="") | Bind(portal=""):
-                return True
-            case Describe(is_portal=True, name="") | Execute(portal="", max_rows=0):
-                return self._runner.may_go_on(self._portals.get(""))
-        return False
+        if type(request) is Bind:
+            return not request.portal
+        if type(request) is Parse:
+            return not request.statement
+        return request in _OF_UNNAMED_PORTAL and self._runner.may_go_on(self._portals.get(""))
 
     async def _settle(self) -> None:
         """Wait for the results of statements that run ahead."""
@@ -135,16 +135,16 @@ class PostgresConnection:
 
     async def _answer(self, request: Request) -> None:
         match request:
+            case Bind():
+                await self._bind(request)
+            case Execute():
+                await self._execute(self._portal(request.portal), request.max_rows)
             case Query(sql):
                 await self._query(sql)
             case Parse():
                 await self._parse(request)
-            case Bind():
-                await self._bind(request)
             case Describe(is_portal, name):
                 await self._describe(name, is_portal=is_portal)
-            case Execute(name, max_rows):
-                await self._execute(self._portal(name), max_rows)
             case Close(is_portal, name):
                 await self._close(name, is_portal=is_portal)
                 self._exchange.replies += replies.CLOSED
@@ -292,14 +292,14 @@ class PostgresConnection:
         statement = self._statement(request.statement)
         if request.portal and request.portal in self._portals:
             raise DuplicateCursorError(f'portal "{request.portal}" already exists')
-        await self._close(request.portal, is_portal=True)
+        self._portals.pop(request.portal, None)
         formats = spread(request.formats, len(request.values), "parameter")
         if len(request.result_formats) > 1 and statement.description is not None and statement.description[1]:
             spread(request.result_formats, len(statement.description[1]), "result")
         oids = statement.declared
         has_more = bool(oids) and f"${len(oids)}" not in statement.sql
         if has_more or (any(formats) and (len(oids) < len(formats) or not all(oids))):
-            oids, _ = await self._description(statement)
+            oids, _ = statement.description or await self._description(statement)
         if any(formats) and len(oids) != len(formats):
             raise ParameterCountError(
                 f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"

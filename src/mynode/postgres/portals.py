@@ -21,6 +21,7 @@ import re
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final
 
 from mynode.base.errors import MyNodeError, OperationRefusedError, OutcomeUnknownError, QueryMemoryError
@@ -42,7 +43,7 @@ _SETS: Final = re.compile("set_config", re.IGNORECASE)
 _ALL_SENT = Completion("SELECT 0", 0)
 
 
-@dataclass(slots=True)
+@dataclass
 class Statement:
     """A statement that `Parse` has prepared.
 
@@ -58,6 +59,11 @@ class Statement:
     description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
     used: int | None = None
     known_columns: tuple[ColumnInfo, ...] = ()
+
+    @cached_property
+    def can_run_ahead(self) -> bool:
+        """Whether it cannot change how later requests are read."""
+        return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
 
     @property
     def kept_bytes(self) -> int:
@@ -122,13 +128,11 @@ class Portals:
 
         Only statements in a transaction run ahead, and only those that do not change how later requests are read.
         """
-        sql = portal.statement.sql
         if (
             not self._session.is_in_transaction
             or portal.completion is not None
             or portal.is_open
-            or first_word(sql) not in _RUN_AHEAD
-            or _SETS.search(sql) is not None
+            or not portal.statement.can_run_ahead
         ):
             return False
         self._start(portal)

@@ -19,7 +19,7 @@ For example, `Q`, 00 00 00 0D, `SELECT 1`, 00 is `Query("SELECT 1")`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from struct import Struct
+from struct import Struct, unpack_from
 from struct import error as struct_error
 from typing import Final, TypeAlias
 
@@ -265,7 +265,7 @@ class RequestReader:
                 body = bytes((buffer if length <= PORTION else memoryview(buffer))[start + 5 : end])
                 kind = buffer[start]
                 start = end
-                yield _parse(kind, body)
+                yield (length < 10 and _USUAL.get((kind, body))) or _parse(kind, body)
         finally:
             del buffer[:start]
 
@@ -339,11 +339,8 @@ class _Fields:
     def numbers(self, form: Struct) -> tuple[int, ...]:
         """Reads a count, and this many numbers."""
         count = self.count()
-        end = self._at + count * form.size
-        if end > len(self._body):
-            raise ValueError("fewer numbers than announced")
-        found = tuple(number for (number,) in form.iter_unpack(self._body[self._at : end]))
-        self._at = end
+        found = unpack_from(f"!{count}{form.format[1]}", self._body, self._at)
+        self._at += count * form.size
         return found
 
     def values(self) -> tuple[bytes | None, ...]:
@@ -427,3 +424,5 @@ _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("p"): lambda fields: Password(fields.rest()),
     ord("X"): lambda _: Terminate(),
 }
+_USUAL: Final = {(data[0], data[1:]): _parse(data[0], data[1:]) for data in (b"S", b"DP\0", b"E" + bytes(5))}
+"""The requests that come with most statements: `Sync`, and `Describe` and `Execute` of the unnamed portal."""

@@ -114,6 +114,8 @@ class PostgresSession:
 
     def news(self) -> Mapping[str, str]:
         """The settings that have changed since they were last reported to the client."""
+        if self._told is self._reported:
+            return {}
         news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
         self._told = self._reported
         return news

@@ -14,6 +14,7 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
 from difflib import get_close_matches
+from functools import cached_property
 from typing import Final
 from zoneinfo import ZoneInfo
 
@@ -73,7 +74,7 @@ class Setting(Frozen):
     read: Callable[[str, str], str] | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Settings:
     """The values that a session has set. It is immutable.
 
@@ -142,13 +143,18 @@ class Settings:
         found = self.local.get(name, self.session.get(name))
         return 0 if found is None else _milliseconds(name, found)
 
-    @property
+    @cached_property
+    def reported(self) -> Mapping[str, str]:
+        """The values of the `REPORTED` settings."""
+        return {name: self.get(name) for name in REPORTED}
+
+    @cached_property
     def time_zone(self) -> tzinfo:
         """The time zone of the session's statements."""
         found = self.local.get("timezone", self.session.get("timezone"))
         return UTC if found is None else zone_named(found)
 
-    @property
+    @cached_property
     def interval_style(self) -> str:
         """The style in which the session's statements write intervals."""
         return self.local.get("intervalstyle") or self.session.get("intervalstyle") or USUAL_STYLE
@@ -172,12 +178,12 @@ class Settings:
         least = _MESSAGE_LEVELS.index(self.get("client_min_messages"))
         return tuple(notice for notice in notices if _MESSAGE_LEVELS.index(notice.severity.lower()) >= least)
 
-    @property
+    @cached_property
     def is_tracing(self) -> bool:
         """Whether the session traces its statements."""
         return self.local.get(TRACING, self.session.get(TRACING)) == "on"
 
-    @property
+    @cached_property
     def statement_timeout_ms(self) -> int | None:
         """The longest time for a statement. 0 means no limit.
 

@@ -35,7 +35,7 @@ from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity
 from mynode.session.api import TransactionStatus
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.hot_tables import HotTables
-from mynode.session.settings import AUTHORIZATION, DATABASE, REPORTED, Settings
+from mynode.session.settings import AUTHORIZATION, DATABASE, Settings
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import Statistics
 from mynode.session.tracing import Trace
@@ -320,7 +320,7 @@ class Standing:
     def reported(self) -> Mapping[str, str] | None:
         """See `StatementReply`."""
         settings = self.state.settings
-        return {name: settings.get(name) for name in REPORTED} if settings.session or settings.local else None
+        return settings.reported if settings.session or settings.local else None
 
     def use(self, settings: Settings) -> None:
         """Replace all settings."""

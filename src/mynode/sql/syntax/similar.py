@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import SqlError
@@ -33,10 +34,9 @@ _MAX_PARAMETERS: Final = 200
 _UNCLEAR: Final = re.compile(r"--|/\*|\\|\$(?!\d)|\0")
 """Comments, escapes and dollar quotes: with them, a quote does not always begin or end a string."""
 _PIECE: Final = re.compile(
-    r"""("[^"]*+"|(?:[^\W\d]|&)'(?:[^']++|'')*+'|"""
-    r"""'(?:[^']++|'')*+'|(?<![\w.$])[0-9]{1,9}+(?![\w.]))"""
+    r"""(["'0-9](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|(?<=[0-9])(?<![\w.$].)[0-9]{0,8}+(?![\w.])))"""
 )
-"""A quoted name, a string with a prefix as in X'00', a plain string, or an integer that fits the type INTEGER."""
+"""A quoted name, a string, or an integer that fits INTEGER. With a set of first characters, `re` searches faster."""
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
 _STRING, _INTEGER = "\0'", "\0" + "0"
@@ -87,6 +87,7 @@ class Opening(NamedTuple):
     first: int
 
 
+@lru_cache(64)  # The engine asks before a statement, and the statistics after it.
 def shape_of(text: str) -> Shape | None:
     """Split a text at its literals; None if it has none, or if that would take a parser."""
     if len(text) > MAX_CHARS or _UNCLEAR.search(text):
@@ -94,6 +95,10 @@ def shape_of(text: str) -> Shape | None:
     pieces = _PIECE.split(text)
     if len(pieces) == 1:
         return None
+    for number in range(1, len(pieces), 2):
+        prefix = pieces[number - 1][-1:]
+        if pieces[number][0] == "'" and (prefix.isidentifier() or prefix == "&"):  # X'00' is not a plain string.
+            pieces[number - 1 : number + 1] = pieces[number - 1][:-1], prefix + pieces[number]
     marked = pieces.copy()
     marked[1::2] = [_STRING if piece[0] == "'" else _INTEGER if piece[0].isdigit() else piece for piece in pieces[1::2]]
     return Shape("".join(marked), pieces)
