@@ -233,7 +233,9 @@ async def test_a_copy_that_fails_leaves_nothing_and_names_the_line(url: str) -> 
     assert await in_thread(work) == (lines, (0,))
 
 
-async def test_a_copy_in_parts_may_be_longer_than_a_transaction(url: str) -> None:
+async def test_a_copy_in_parts_may_be_longer_than_a_transaction(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mynode.mvcc.writeset.MAX_WRITES_BYTES", 8 * MAX_APPEND_BYTES)
+
     def work() -> object:
         data = 9 * f"{'x' * MAX_APPEND_BYTES}\n"
         with psycopg.connect(url, autocommit=True) as connection, connection.cursor() as cursor:

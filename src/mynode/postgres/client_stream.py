@@ -11,6 +11,7 @@ import trio
 from mynode.actors.logins import Caller
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
+from mynode.postgres.exchange import RECEIVE_BYTES
 
 
 async def encrypted(stream: trio.abc.Stream, context: ssl.SSLContext) -> trio.SSLStream[trio.abc.Stream]:
@@ -27,7 +28,7 @@ class ClientStream:
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
 
-    async def receive_some(self, max_bytes: int) -> bytes | bytearray:
+    async def receive_some(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
         """Wait first and read then: right after a reply, a read would find nothing and waste a system call."""
         stream = self._stream
         if type(stream) is trio.SocketStream and (descriptor := stream.socket.fileno()) >= 0:

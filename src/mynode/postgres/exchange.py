@@ -22,7 +22,7 @@ ANSWERED_AT_ONCE: Final = 64
 class ByteStream(Protocol):
     """A connected socket, such as `trio.SocketStream`."""
 
-    async def receive_some(self, max_bytes: int) -> bytes | bytearray:
+    async def receive_some(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
         """The next bytes; none at the end."""
 
     async def send_all(self, data: bytes | bytearray | memoryview) -> None:

@@ -86,7 +86,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
 
 def rows_with_value(column: PlanColumn) -> float:
     """About how many rows of a system table have the same value in this column."""
-    if column.name == "oid":
+    if column.name in ("oid", "reltype"):
         return 1
     if column.name.endswith("name") and column.name != "schemaname":
         return _SAME_NAME

@@ -27,7 +27,8 @@ _FEW_ROWS: Final = 1_000
 
 def prune_columns(node: plan.QueryNode) -> plan.QueryNode:
     """The whole plan, with all columns of its topmost node."""
-    return _pruned(node, frozenset(with_pauses(node.columns)))
+    pruned = _pruned(node, frozenset(with_pauses(node.columns)))
+    return plan.Project(pruned, (), ()) if pruned.columns and not node.columns else pruned
 
 
 def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
