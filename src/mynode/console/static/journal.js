@@ -40,7 +40,7 @@ function facts(nodes, leader, faults) {
   const voters = nodes.filter(({ status }) => status?.role !== "learner");
   const majority = Math.floor(voters.length / 2) + 1;
   if (leader) {
-    found.push([`Node ${leader.number} won the election for term ${leader.status.term} with a majority of the votes.`, "election"]);
+    found.push([`Node ${leader.number} leads term ${leader.status.term}: a majority voted for it.`, "election"]);
   } else if (voters.filter(({ isDown }) => !isDown).length < majority) {
     found.push([`Fewer than ${majority} of ${voters.length} nodes are left. They refuse reads and writes, because the others might have newer data.`, "stale-read"]);
   } else {
