@@ -321,12 +321,14 @@ class RaftActor:
             self.known_members.value = self._known_members()
         for objection in effects.objections:
             self._streams[objection.sender](objection.reason)
-        self._send(effects.send)
         self._tracer.synced(self._durable)
         if effects.persist is not None:
             self._last_persist = effects.persist.number
             self._unpersisted.append(effects.persist)
             self._tracer.appended(effects.persist.entries, self._last_persist)
+        if effects.committed:
+            self._tracer.reached(Point.COMMITTED, effects.committed)
+        self._send(effects.send)  # After the tracer's notes, or a receiver could note its step before its cause.
         self._loads.extend(effects.load)
         self._cut_log()
         self._hand_to_log_store()
@@ -397,7 +399,6 @@ class RaftActor:
                     reply = self._proposers.pop(entry.proposal_id, None)
                     if reply is not None:
                         replies[entry.index] = reply
-            self._tracer.reached(Point.COMMITTED, effects.committed)
             tell = self._ends_a_half(effects.committed)
             self._unsent.append(ApplyEntries(tuple(effects.committed), replies, tell))
         for ready in effects.read_ready:
