@@ -502,7 +502,8 @@ async def test_psql_describes_the_schema(url: str, rewrite: bool) -> None:
 @pytest.mark.skipif(shutil.which("pg_dump") is None, reason="needs pg_dump: apt install postgresql-client")
 async def test_a_dump_of_a_restored_dump_is_the_same(url: str) -> None:
     schema = (Path(__file__).parents[1] / "scripts" / "psql" / "schema.sql").read_text()
-    more = """CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TABLE person (id SERIAL PRIMARY KEY, mood mood);
+    more = """CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE DOMAIN fine AS mood CHECK (VALUE <> 'sad'::mood);
+        CREATE TABLE person (id SERIAL PRIMARY KEY, mood mood, usually fine DEFAULT 'ok'::mood);
         INSERT INTO person (mood) VALUES ('ok'), (NULL); CREATE TEMP TABLE hidden (a INTEGER);"""
 
     def run(*command: str, text: str = "") -> str:

@@ -7,7 +7,7 @@ column of the source `a`; `y` must be a column of exactly one source.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from difflib import get_close_matches
 from itertools import count
 
@@ -99,6 +99,15 @@ class Scope:
         for source in self.sources:
             pause_if_due()
             yield from source.columns
+
+    def with_nulls(self) -> Scope:
+        """The same columns, all of which can be NULL, as keys can after GROUP BY ROLLUP."""
+
+        def nullable(columns: tuple[PlanColumn, ...]) -> tuple[PlanColumn, ...]:
+            return tuple(replace(column, nullable=True) for column in columns)
+
+        sources = tuple(replace(source, columns=nullable(source.columns)) for source in self.sources)
+        return Scope(sources, self.visible and nullable(self.visible))
 
     def all_columns(self) -> set[PlanColumn]:
         """All columns, including those that `*` leaves out."""

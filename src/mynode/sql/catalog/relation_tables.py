@@ -112,9 +112,10 @@ def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
         pause_if_due()
         for number, column in enumerate(_columns(relation), 1):
             type_, known = column.type, facts_of(column.type)
+            oid, modifier = (type_.oid, type_.modifier) if column.domain is None else (column.domain.oid, -1)
             yield (
-                *(relation.oid, column.name, type_.oid, -1, type_.length, number, int(type_.element is not None), -1),
-                *(type_.modifier, known.by_value, known.alignment, known.storage, column.not_null, has_default(column)),
+                *(relation.oid, column.name, oid, -1, type_.length, number, int(type_.element is not None), -1),
+                *(modifier, known.by_value, known.alignment, known.storage, column.not_null, has_default(column)),
                 *(_IDENTITIES[column.identity], "" if column.generated is None else "s", True),
                 known.collation and COLLATIONS.get(column.collation, known.collation),
             )

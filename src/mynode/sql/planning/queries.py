@@ -242,6 +242,7 @@ class QueryPlanner:
             binder = self.binder(scope, "WHERE")
             condition = binder.condition(select.where, "WHERE")
             node = plan.Filter(applied(node, binder.take_pending()), condition)
+        scope = scope.with_nulls() if select.grouping_sets else scope
         # All other clauses are bound before the aggregation is planned, because each of them can contain aggregates.
         binder = self.binder(scope, None)
         binder.windows = windows = Windows(binder, self._parameters, select.windows)
