@@ -516,7 +516,9 @@ async def test_a_dump_of_a_restored_dump_is_the_same(url: str) -> None:
         copy = url.replace("/mynode", "/copy")
         run("psql", url, "-X", "-q", text=f"{schema}; {more} CREATE DATABASE copy")
         dump = run("pg_dump", url)
-        assert "COPY public.person (id, mood) FROM stdin;\n1\tok\n2\t\\N\n" in dump
+        assert "COPY public.person (id, mood, usually) FROM stdin;\n1\tok\tok\n2\t\\N\tok\n" in dump
+        assert "usually public.fine DEFAULT 'ok'::public.mood" in dump
+        assert "CONSTRAINT fine_check CHECK" in dump
         assert "hidden" not in dump
         run("psql", copy, "-X", "-q", text=dump)
         assert run("pg_dump", copy) == dump

@@ -8,11 +8,13 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from mynode.sql.binding.names import full_type_name
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.plan.expression_text import describe, literal
 from mynode.sql.plan.expressions import (
     And,
     Call,
+    Chain,
     Coalesce,
     ColumnValue,
     Constant,
@@ -21,6 +23,7 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     PlanColumn,
+    PreviousValue,
     children,
     conjuncts,
     with_children,
@@ -47,7 +50,9 @@ def definition_text(expression: Expression) -> str:
             return f"({_operand(text)} {_LIKE[function.name]} {definition_text(pattern)})"
         case Call(function, (Constant(value=str() as field), time)) if function.name == "extract":
             return f"EXTRACT({field} FROM {definition_text(time)})"
-        case Call(function, (operand,)) if function.name.startswith(CAST_SYMBOL):
+        case Call(function, (operand, *_)) | Chain(_, (operand, Call(function, (PreviousValue(), *_)))) if (
+            function.name.startswith(CAST_SYMBOL)
+        ):
             return f"({definition_text(operand)}){function.name}"
     parts = [_as_written(part, expression) for part in children(expression)]
     return describe(with_children(expression, parts))
@@ -87,7 +92,9 @@ def _operand(expression: Expression) -> str:
 
 def _constant(constant: Constant) -> str:
     value, type_ = constant.value, TEXT if constant.type is VARCHAR else constant.type
-    text = literal(value)
+    text, single = literal(value), type_.element or type_
+    if single.labels:
+        return f"{text}::{full_type_name(single.oid, single.name)}{'' if type_ is single else '[]'}"
     if isinstance(value, bool) or (type_ in (*INTEGERS, NUMERIC) and value is not None and not text.startswith("-")):
         return text
     return f"{text}::{type_}" if value is None or text.startswith("'") else f"'{text}'::{type_}"

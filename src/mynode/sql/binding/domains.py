@@ -7,9 +7,20 @@ from functools import lru_cache
 
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
+from mynode.sql.binding.names import full_type_name
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, Case, CaseValue, ColumnValue, Constant, Expression, substitute
+from mynode.sql.plan.expressions import (
+    Call,
+    Chain,
+    ColumnValue,
+    Constant,
+    Expression,
+    ParameterValue,
+    PreviousValue,
+    substitute,
+)
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import BOOLEAN, Value
@@ -17,8 +28,8 @@ from mynode.values.types import BOOLEAN, Value
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
 
-def domain_rule(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
-    """A condition that is TRUE, or raises `NotNullViolationError` or `CheckViolationError`."""
+def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
+    """The value, computed for each use. Running it raises `NotNullViolationError`, `CheckViolationError`."""
     column = ids.column("value", domain.type.base, nullable=True)
     scope = Scope((Source(domain.name, (column,)),))
     conditions = [
@@ -29,28 +40,31 @@ def domain_rule(value: Expression, domain: UserType, ids: ColumnIds, bind: BindC
         for each in domain.lineage()
         for check in each.checks
     ]
-    return Call(_enforcing(domain), (value, *conditions))
+    return Call(_enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions))
 
 
 def in_domain(value: Expression, domain: UserType | None, ids: ColumnIds, bind: BindCondition) -> Expression:
     """The value after a cast to the domain, if there is one."""
     if domain is None:
         return value
-    same = CaseValue(ids.id(), value.type)
-    return Case(value, same.id, ((domain_rule(same, domain, ids, bind), same),), Constant(None, value.type), value.type)
+    if isinstance(value, Constant | ColumnValue | ParameterValue):
+        return checked_value(value, domain, ids, bind)
+    same = PreviousValue(ids.id(), value.type)
+    return Chain(same.id, (value, checked_value(same, domain, ids, bind)))
 
 
 @lru_cache(1_024)
-def _enforcing(domain: UserType) -> Function:
+def _enforcing(domain: UserType, full_name: str) -> Function:
     names = [check.name for each in domain.lineage() for check in each.checks]
     not_null = any(each.not_null for each in domain.lineage())
 
-    def enforce(value: Value, *results: bool | None) -> bool:
+    def enforce(value: Value, *results: bool | None) -> Value:
         if value is None and not_null:
             raise NotNullViolationError(f"domain {domain.name} does not allow null values")
         if False in results:
             name = names[results.index(False)]
             raise CheckViolationError(f'value for domain {domain.name} violates check constraint "{name}"')
-        return True
+        return value
 
-    return Function(domain.name, (domain.type.base, *(BOOLEAN,) * len(names)), BOOLEAN, enforce, strict=False)
+    parameters = (domain.type.base, *(BOOLEAN,) * len(names))
+    return Function(CAST_SYMBOL + full_name, parameters, domain.type.base, enforce, strict=False, nullable=True)

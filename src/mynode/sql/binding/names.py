@@ -67,7 +67,7 @@ class TableNames:
 
     def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
-        _TYPES.set(catalog)
+        use_types(catalog)
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
@@ -283,6 +283,20 @@ def user_type_with_schema(name: ast.TypeName) -> tuple[Schema, UserType] | None:
             if schema and type_.name == name.name:
                 return schema, type_
     return None
+
+
+def use_types(catalog: Catalog) -> None:
+    """From now on, this task looks up the names of types in this catalog."""
+    _TYPES.set(catalog)
+
+
+def full_type_name(oid: int, name: str) -> str:
+    """The name of an enumerated type or domain with its schema, as SQL writes it."""
+    catalog = _TYPES.get(None)
+    for schema in () if catalog is None else catalog.schemas.values():
+        if any(one.oid == oid for one in schema.types):
+            return f"{quoted(schema.name)}.{quoted(name)}"
+    return quoted(name)
 
 
 @contextmanager

@@ -8,21 +8,26 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from typing import Final
 
 from mynode.base.sql_errors import SqlError
 from mynode.relation.names import qualified
 from mynode.relation.schema import Column, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder, check_condition
-from mynode.sql.binding.domains import domain_rule
+from mynode.sql.binding.domains import checked_value
 from mynode.sql.binding.index_expressions import in_utc
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import SqlType
+from mynode.values.types import ANY, BOOLEAN, SqlType
+
+_IS_COMPUTED: Final = Function("is_computed", (ANY,), BOOLEAN, lambda _: True, strict=False)
+"""A domain raises its own errors, so its rule holds if the value can be computed."""
 
 
 def bind_default(node: ast.Expression, type_: SqlType, column_name: str, ids: ColumnIds) -> Expression:
@@ -78,7 +83,8 @@ def domain_rules(table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) ->
     """A rule for each column with a domain. It has the name of the domain."""
     for column, value in zip(table.columns, map(ColumnValue, columns), strict=True):
         if column.domain is not None:
-            yield plan.CheckRule(column.domain.name, domain_rule(value, column.domain, ids, check_condition))
+            checked = checked_value(value, column.domain, ids, check_condition)
+            yield plan.CheckRule(column.domain.name, Call(_IS_COMPUTED, (checked,)))
 
 
 @contextmanager

@@ -18,6 +18,7 @@ from mynode.sql.catalog.tables import system_rows_with
 from mynode.sql.catalog.types import format_type
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
+from mynode.sql.functions.catalog import for_showing
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
 from mynode.values.types import REGCLASS, REGNAMESPACE, REGROLE, REGTYPE, SqlType
@@ -90,7 +91,7 @@ class CatalogFacts:
         relation = self._objects.relations.get(oid)
         if relation is None or relation.index is None or not isinstance(relation.of, Table):
             return None
-        return index_definition(relation, column, pretty=pretty)
+        return for_showing(index_definition(relation, column, pretty=pretty))
 
     def view_definition(self, oid: int) -> str | None:
         relation = self._objects.relations.get(oid)

@@ -39,7 +39,7 @@ from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import COLLATIONS, facts_of
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
-from mynode.sql.functions.catalog import OWNER
+from mynode.sql.functions.catalog import OWNER, for_showing
 from mynode.sql.functions.sequences import SEQUENCE_STATE
 from mynode.values.arrays import Vector
 from mynode.values.types import ObjectId, Row
@@ -175,7 +175,7 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
 
 def _index_texts(objects: CatalogObjects) -> Iterator[Row]:
     for relation, table, index in sorted(_of_indexes(objects), key=lambda found: (found[1].key, found[2].name)):
-        yield table.schema, table.name, index.name, index_definition(relation)
+        yield table.schema, table.name, index.name, for_showing(index_definition(relation), DEFAULT_SEARCH_PATH)
 
 
 def _constraints(objects: CatalogObjects) -> Iterator[Row]:

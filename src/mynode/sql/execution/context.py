@@ -19,6 +19,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import CATALOG_END
+from mynode.sql.binding.names import use_types
 from mynode.sql.catalog.facts import CatalogFacts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.deferral import Deferral
@@ -134,6 +135,7 @@ class ExecutionContext:
         objects: CatalogObjects | None = self.kept.get(CatalogObjects)
         if objects is None:
             objects = self.kept[CatalogObjects] = objects_of(self.catalog())
+            use_types(objects.catalog)  # Definitions are bound before they are shown.
         return objects
 
     def facts(self) -> CatalogFacts:

@@ -28,7 +28,7 @@ from mynode.relation.roles import OWNERSHIP, USAGE
 from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.domains import domain_rule
+from mynode.sql.binding.domains import checked_value
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
@@ -100,7 +100,7 @@ def _with_check(domain: UserType, check: ast.Check) -> UserType:
     names = (f"{domain.name}_check{number or ''}" for number in count())
     new = Check(check.name or next(name for name in names if name not in taken), for_storing(check.condition.text))
     changed = replace(domain, checks=tuple(sorted((*domain.checks, new), key=lambda each: each.name)))
-    domain_rule(Constant(None, domain.type.base), changed, ColumnIds(), check_condition)
+    checked_value(Constant(None, domain.type.base), changed, ColumnIds(), check_condition)
     return changed
 
 
