@@ -12,9 +12,10 @@ CREATE TABLE "A tree" (city INTEGER NOT NULL REFERENCES city ON DELETE CASCADE, 
 CREATE INDEX by_date ON "A tree" (at);
 CREATE SCHEMA far;
 CREATE TYPE far.mood AS ENUM ('it''s fine', 'bad');
+CREATE DOMAIN far.age AS integer DEFAULT 1 NOT NULL CONSTRAINT born CHECK ((VALUE > 0));
 CREATE SEQUENCE far.down INCREMENT -2 MINVALUE -9 CYCLE;
 CREATE TABLE far.city (id SERIAL, mood far.mood);
-CREATE TABLE "../outside" (a INTEGER);
+CREATE TABLE "../outside" (a far.age);
 INSERT INTO far.city (mood) VALUES ('bad');
 CREATE VIEW z_view AS SELECT * FROM city WHERE id > 1;
 CREATE VIEW a_view AS SELECT name FROM z_view;
@@ -30,6 +31,7 @@ COPY "A tree" FROM stdin CSV;
 
 EXPORTED = r"""CREATE SCHEMA far;
 CREATE TYPE far.mood AS ENUM ('it''s fine', 'bad');
+CREATE DOMAIN far.age AS integer DEFAULT 1 NOT NULL CONSTRAINT born CHECK ((VALUE > 0));
 CREATE SEQUENCE far.city_id_seq AS integer START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647;
 CREATE SEQUENCE far.down AS bigint START -1 INCREMENT -2 MINVALUE -9 MAXVALUE -1 CYCLE;
 CREATE TABLE city (
@@ -50,7 +52,7 @@ CREATE TABLE far.city (
     mood far.mood
 );
 CREATE TABLE "../outside" (
-    a integer
+    a far.age
 );
 COPY city (id, name) FROM stdin;
 1	Berlin

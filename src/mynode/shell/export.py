@@ -54,6 +54,11 @@ _SCHEMAS: Final = """SELECT format('CREATE SCHEMA %I', nspname) FROM pg_namespac
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
         (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'e' ORDER BY 1"""
+_DOMAINS: Final = """SELECT concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
+        format_type(typbasetype, typtypmod), ' DEFAULT ' || typdefault, CASE WHEN typnotnull THEN ' NOT NULL' END,
+        (SELECT string_agg(format(' CONSTRAINT %I %s', conname, pg_get_constraintdef(c.oid)), '' ORDER BY conname)
+            FROM pg_constraint AS c WHERE contypid = t.oid))
+    FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'd' ORDER BY t.oid"""
 _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
         format('START %s INCREMENT %s MINVALUE %s MAXVALUE %s%s', seqstart, seqincrement, seqmin, seqmax,
             CASE WHEN seqcycle THEN ' CYCLE' END),
@@ -183,7 +188,7 @@ async def _read_schema(client: Client) -> _Schema:
         version = (await session.execute("SELECT 1")).version
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
-        before = [row[0] for query in (_SCHEMAS, _ENUMS) for row in await texts(query)]
+        before = [row[0] for query in (_SCHEMAS, _ENUMS, _DOMAINS) for row in await texts(query)]
         names = {oid: name for oid, name, _ in relations}
         after = [create for oid, create in indexes if oid in names]
         identities: dict[str, str] = {}
