@@ -51,10 +51,9 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.Windowed():
             return _windowed(node, wanted)
         case plan.Distinct() | plan.Shared():
-            return replace(node, input=_pruned(node.input, frozenset(with_pauses(node.columns))))
+            return replace(node, input=prune_columns(node.input))
         case plan.SetOperation() | plan.Recursion():
-            left, right = (_pruned(side, frozenset(side.columns)) for side in (node.left, node.right))
-            return replace(node, left=left, right=right)
+            return replace(node, left=prune_columns(node.left), right=prune_columns(node.right))
         case plan.Join():
             needed = wanted | columns_of(expressions(node))
             if node.kind is plan.JoinKind.INNER and isinstance(node.left, plan.Scan | plan.Filter):
