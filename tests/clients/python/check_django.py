@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import tarfile
 from pathlib import Path
 
 import django
@@ -104,8 +103,7 @@ def suite(tmp_path_factory: pytest.TempPathFactory) -> Path:
     source = f"django=={django.__version__}"
     download = ["download", "--quiet", "--no-deps", "--no-binary", "django", "--dest", str(folder), source]
     subprocess.run([sys.executable, "-m", "pip", *download], check=True)
-    with tarfile.open(next(folder.glob("*.tar.gz"))) as archive:
-        archive.extractall(folder, filter="data")
+    subprocess.run(["tar", "-xf", next(folder.glob("*.tar.gz"))], cwd=folder, check=True)
     return next(folder.glob("*/tests"))
 
 
