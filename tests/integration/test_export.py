@@ -109,8 +109,9 @@ two	wrong
 COPY nothing FROM stdin;
 1	SELECT 1;
 \\.
-COPY t FROM stdin;
+COPY t FROM stdin WHERE id < 9;
 4	four
+9	left out
 \\.
 COPY (SELECT name, id FROM t) TO STDOUT CSV HEADER;
 \\copy t to '{str(file).replace("'", "''")}' csv

@@ -25,7 +25,7 @@ from mynode.base.address import Address
 from mynode.base.certificates import Certificates
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.scram import Verifier
-from mynode.base.sql_errors import InsufficientPrivilegeError
+from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectError
 from mynode.cluster.certificates import create_ca, create_client, create_node
 from mynode.embedded import EmbeddedTransport, open_embedded
 from mynode.relation.roles import Roles
@@ -142,6 +142,21 @@ async def test_a_changed_password_a_dropped_user_and_one_who_may_not_log_in(node
         await client.execute("DROP USER ada")
         with pytest.raises(InvalidPasswordError):
             await user_of(node.target(user="ada", password="new"))
+
+
+async def test_a_connection_of_a_dropped_user_does_not_belong_to_the_next_one_of_that_name(node: Node) -> None:
+    async with (
+        connect(node.certified("mynode")) as admin,
+        connect(node.target(user="ada", password="correct%20horse")) as old,
+        old.session() as session,
+    ):
+        await session.execute("SELECT 1")
+        for sql in ("DROP USER ada", "CREATE USER ada SUPERUSER", "CREATE TABLE secret (a INTEGER)"):
+            await admin.execute(sql)
+        for open_or_new in (session, old):
+            with pytest.raises(UndefinedObjectError, match='role "ada"'):
+                await open_or_new.execute("SELECT * FROM secret")
+    assert await user_of(node.certified("ada")) == "ada"
 
 
 async def test_a_verifier_as_psql_sends_it(node: Node) -> None:

@@ -33,6 +33,7 @@ class FrontConnection:
 
     def __init__(self, route: Route, on_close: Callable[[FrontConnection], None], user: str = SUPERUSER) -> None:
         self.user = user
+        self.user_id: int | None = None
         self._route = route
         self._on_close = on_close
         self._replies, self._outbox = trio.open_memory_channel[StatementReply | None](CONNECTION_OUTBOX_REPLIES)

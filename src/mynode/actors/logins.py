@@ -37,7 +37,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.scram import SALT_BYTES, Verifier
 from mynode.base.seldom import Seldom
 from mynode.base.sql_errors import InsufficientPrivilegeError
-from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, reached
+from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, id_of, reached
 
 log = structlog.get_logger(__name__)
 
@@ -105,6 +105,10 @@ class Logins:
         self._seldom = Seldom()
         self._checking = trio.CapacityLimiter(1)
         self._has_caught_up = False
+
+    async def id_of(self, user: str) -> int:
+        """The id of the role that has this name now."""
+        return id_of(await self._sessions.roles(fresh=False), user)
 
     async def catch_up(self) -> None:
         """Call this before a login that gives access to data. Raises `NoQuorumError`; see above."""

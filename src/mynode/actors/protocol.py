@@ -370,6 +370,9 @@ PeerBatch: TypeAlias = tuple[PeerMessage, ...]
 class Connection(Protocol):
     """A client connection, as the node's sessions use it."""
 
+    user_id: int | None
+    """See `Identity.login_id`."""
+
     @property
     def user(self) -> str:
         """Who has logged in."""

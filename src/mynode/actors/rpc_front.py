@@ -65,8 +65,10 @@ class RpcFrontActor:
         members: AsyncValue[KnownMembers],
         refusal: Callable[[], MyNodeError | None] = lambda: None,
         load_roles: LoadRoles = no_roles,
+        user_id: Callable[[str], int | None] = lambda _: None,
     ) -> None:
         self._load_roles = load_roles
+        self._user_id = user_id
         self._inbox = inbox
         self._members = members
         self._followers: set[Connection] = set()
@@ -103,6 +105,8 @@ class RpcFrontActor:
         if not self._is_ready():
             raise NoQuorumError("this node has not joined the cluster yet", hint="Use another node.")
         connection = FrontConnection(self._submit, self._closed, user)
+        if user != SUPERUSER:
+            connection.user_id = self._user_id(user)
         if with_members:
             self._followers.add(connection)
             connection.tell(self._members.value)

@@ -30,6 +30,7 @@ from mynode.base.errors import (
 )
 from mynode.base.frozen import Frozen
 from mynode.base.ids import ProposalId
+from mynode.base.invariant import without_message
 from mynode.base.limits import (
     DEFAULT_STATEMENT_TIMEOUT_S,
     IDLE_IN_TRANSACTION_TIMEOUT_S,
@@ -296,7 +297,7 @@ class SqlSessionActor:
             else:
                 await drive(steps, self._perform if self._timeouts.logged_s == inf else self._perform_timed)
         except Exception as error:
-            log.exception("internal error", sql=without_literals(request.sql))
+            log.error("internal error", sql=without_literals(request.sql), exception=without_message(error))
             failure = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
             info, status = ErrorInfo.of(failure), self._session.transaction_status
             await self._connection.put(

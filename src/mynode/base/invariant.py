@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import traceback
 from typing import NoReturn
 
 from mynode.base.errors import InvariantViolation
@@ -16,3 +17,8 @@ def invariant(condition: bool, message: str) -> None:
 def unreachable(message: str) -> NoReturn:
     """Raise `InvariantViolation(message)`, at a place that the program reaches only by a bug."""
     raise InvariantViolation(message)
+
+
+def without_message(error: BaseException) -> str:
+    """The traceback and class of an error, for the log. Its message could quote a user's data."""
+    return "".join(traceback.format_tb(error.__traceback__)) + type(error).__name__

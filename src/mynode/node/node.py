@@ -104,7 +104,7 @@ from mynode.raft.effects import RaftStatus, Role, Snapshot
 from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import ChangeKind, Membership, MembershipChange, decode_membership
 from mynode.raft.messages import Message
-from mynode.relation.roles import Roles
+from mynode.relation.roles import Roles, id_of
 from mynode.session.api import StatementRequest
 from mynode.session.claims_api import ClaimRequest, ClaimResponse
 from mynode.session.lane import Lane
@@ -197,13 +197,17 @@ class Node:
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
         self._make_lane()
         self._make_gauges(files)
-        self.front = RpcFrontActor(
+        self.front = self._make_front()
+
+    def _make_front(self) -> RpcFrontActor:
+        return RpcFrontActor(
             inbox=self._front_inbox,
             make_session=self._make_session,
-            is_ready=lambda: identity.node_id in self.raft.membership.voters,
+            is_ready=lambda: self.node_id in self.raft.membership.voters,
             members=self.raft.known_members,
             refusal=self._refusal,
             load_roles=self._load_roles,
+            user_id=lambda user: id_of(self._engine.catalog(self.newest_view.value).roles, user),
         )
 
     def _make_log_store(self, files: NodeFiles) -> LogStoreActor:
@@ -359,6 +363,7 @@ class Node:
                 random=random,
                 standings=self.standings,
                 user=connection.user,
+                user_id=connection.user_id,
             ),
             inbox=inbox,
             connection=connection,

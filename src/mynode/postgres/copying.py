@@ -163,8 +163,7 @@ class _Insert:
         self._reader = reader_for(copy.options, self._names)
         self._oids = [oid_of(column.type_name) for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
-        identifiers = ", ".join(map(always_quoted, self._names))
-        self._sql = f"INSERT INTO {_table(copy)} ({identifiers}) OVERRIDING SYSTEM VALUE {_source(copy, columns)}"
+        self._sql = insert_of(copy, columns)
         self._waiting: deque[tuple[Row, int]] = deque()
         self._waiting_bytes = 0
         self._count = 0
@@ -242,6 +241,12 @@ class _Insert:
             hint = "After SET copy_from_atomic_enabled = off, a COPY outside a transaction is committed in parts."
             error = replace(error, hint=hint)
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
+
+
+def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
+    """The INSERT for one row of data of a COPY FROM."""
+    names = ", ".join(always_quoted(column.name) for column in columns)
+    return f"INSERT INTO {_table(copy)} ({names}) OVERRIDING SYSTEM VALUE {_source(copy, columns)}"
 
 
 def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:

@@ -143,17 +143,19 @@ def decode_role(record: bytes) -> Role:
 
 
 class Identity(NamedTuple):
-    """On whose behalf a statement runs. All three are the same unless the session has changed the others.
+    """On whose behalf a statement runs. All three names are the same unless the session has changed the others.
 
     Attributes:
         login: the user whose password or certificate was checked.
         user: set by SET SESSION AUTHORIZATION.
         role: set by SET ROLE. Its privileges count.
+        login_id: the id that `login` had then, so that a new role with the same name does not count; None for any.
     """
 
     login: str
     user: str
     role: str
+    login_id: int | None = None
 
 
 FIRST_IDENTITY: Final = Identity(SUPERUSER, SUPERUSER, SUPERUSER)
@@ -186,6 +188,11 @@ def decode_identity(encoded: bytes | None) -> Identity:
 def role_with(roles: Roles, role_id: int) -> Role | None:
     """The role with this id."""
     return next((role for role in roles.values() if role.id == role_id), None)
+
+
+def id_of(roles: Roles, name: str) -> int:
+    """The id of the role with this name, or one that no role has."""
+    return roles[name].id if name in roles else EVERYBODY
 
 
 def reached(roles: Roles, role: Role, *, by_set_role: bool = False) -> frozenset[int]:

@@ -27,7 +27,9 @@ async def user_of_call(stream: Stream[Request, ProtoMessage], logins: Logins) ->
     """The user who makes this call. Raises `InvalidPasswordError` or `NotProvenError`, and closes the connection."""
     connection, header = bounded(stream).connection, _header(stream)
     if connection.login is not None and connection.login[0] == header:
-        return connection.login[1]
+        _, user, user_id = connection.login
+        if user_id == await in_trio(logins.id_of, user):
+            return user
     name, password = read_credentials(header)
     await in_trio(logins.catch_up)
     try:
@@ -35,7 +37,7 @@ async def user_of_call(stream: Stream[Request, ProtoMessage], logins: Logins) ->
     except MyNodeError:
         connection.hang_up()
         raise
-    connection.login = header, user
+    connection.login = header, user, await in_trio(logins.id_of, user)
     return user
 
 

@@ -21,6 +21,7 @@ from grpclib.const import Handler, Status
 from grpclib.exceptions import GRPCError
 from grpclib.metadata import decode_grpc_message, encode_grpc_message
 from grpclib.server import Stream
+from h2.exceptions import StreamClosedError
 
 from mynode.base.errors import InvariantViolation, MyNodeError
 from mynode.base.remote_errors import error_from_wire
@@ -123,6 +124,8 @@ def handler(
             await _fail(stream, ErrorInfo.of(error))
         except GRPCError:
             raise
+        except StreamClosedError:
+            log.debug("the caller left before the answer", method=method.route)
         except NotImplementedError as error:
             raise GRPCError(Status.UNIMPLEMENTED, f"{error}") from error  # raised by grpclib for compressed messages
         except Exception as error:

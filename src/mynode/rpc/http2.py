@@ -114,7 +114,7 @@ class BoundedConnection(Connection):
         is_proven: the caller has proven that it has the cluster's token.
         is_on_trial: the connection is beyond the limit, and stays open only if the caller proves that in time; see
             `OpenConnections`.
-        login: the header with which a user has logged in, and the user; see `callers`.
+        login: the header with which a user has logged in, the user and their id; see `callers`.
         kept_bytes: the approximate memory of open calls, with messages that are incomplete or not read.
         hangs_up: the connection closes as soon as one of its calls ends.
         farewell: why it was closed, if the other side has said so.
@@ -123,7 +123,7 @@ class BoundedConnection(Connection):
     greeting: Greeting | None = None
     is_proven = False
     is_on_trial = False
-    login: tuple[str, str] | None = None
+    login: tuple[str, str, int] | None = None
     kept_bytes = 0
     hangs_up = False
     farewell = "the connection was closed"

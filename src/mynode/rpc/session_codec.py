@@ -33,6 +33,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import astuple
+from itertools import chain
 from typing import Annotated, Any, Final, Literal, TypeAlias, TypeVar, assert_never
 
 import msgspec
@@ -180,8 +181,7 @@ def _request(item: object) -> SessionRequest:
         return CloseRequest(control.session_id)
     sent = _checked(item, _Execute)
     rows = _rows(sent.parameters) if sent.kind == _REPEAT else (sent.parameters,)
-    for row in rows:
-        _check_parameters(row)
+    _check_parameters(rows)
     return StatementRequest(
         sent.session_id,
         sent.sequence,
@@ -203,9 +203,10 @@ def _rows(items: object) -> tuple[Row, ...]:
     return items
 
 
-def _check_parameters(parameters: tuple[object, ...]) -> None:
-    if len(parameters) > MAX_PARAMETERS:
-        raise ProtocolViolationError(f"{len(parameters)} parameters exceed the limit of {MAX_PARAMETERS}")
+def _check_parameters(rows: tuple[tuple[object, ...], ...]) -> None:
+    if (most := max(map(len, rows))) > MAX_PARAMETERS:
+        raise ProtocolViolationError(f"{most} parameters exceed the limit of {MAX_PARAMETERS}")
+    parameters = rows[0] if len(rows) == 1 else tuple(chain.from_iterable(rows))
     if not _VALUE_TYPES.issuperset(map(type, parameters)):
         raise ProtocolViolationError("a parameter is not a SQL value")
     for value in parameters:

@@ -43,6 +43,7 @@ import structlog
 
 from mynode.base.errors import MyNodeError, QueryMemoryError
 from mynode.base.ids import SessionId
+from mynode.base.invariant import without_message
 from mynode.base.limits import (
     LANE_BATCH_BYTES,
     LANE_BATCH_READS,
@@ -296,8 +297,8 @@ class Lane:
             return None
         except SqlError as error:
             return error
-        except Exception:  # The batch continues. The statement's session runs it again and reports the error.
-            log.exception("internal error in the lane", sql=without_literals(request.sql))
+        except Exception as error:  # The batch continues. The statement's session runs it again and reports the error.
+            log.error("internal error in the lane", sql=without_literals(request.sql), exception=without_message(error))
             return None
         finally:
             self._last_turn = None

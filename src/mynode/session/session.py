@@ -60,7 +60,7 @@ class Session:
         now: the wall clock, for `now()`. It is read once for each statement, before anything is proposed.
         random: for `random()` and generated keys, likewise.
         standings: those of all sessions of the node.
-        user: who has logged in.
+        user, user_id: who has logged in.
 
     Invariants: one statement runs at a time. Each statement has exactly one final reply. After an error in a
     transaction, no statement runs until ROLLBACK.
@@ -75,11 +75,12 @@ class Session:
         random: Random,
         standings: Standings,
         user: str = SUPERUSER,
+        user_id: int | None = None,
     ) -> None:
         self._engine = engine
         self._random = random
         self._standings = standings
-        self._standing = standings.new(user)
+        self._standing = standings.new(user, user_id)
         runner = Runner(session_id, engine=engine, now=now, random=random, standing=self._standing)
         self._runner = runner
         self._autocommit = Autocommit(runner, random)

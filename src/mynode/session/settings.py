@@ -170,7 +170,7 @@ class Settings:
         if user is None and role == NO_ROLE:
             return login
         user = login.user if user is None else user
-        changed = Identity(login.login, user, user if role == NO_ROLE else role)
+        changed = Identity(login.login, user, user if role == NO_ROLE else role, login.login_id)
         return FIRST_IDENTITY if changed == FIRST_IDENTITY else changed
 
     def wanted(self, notices: tuple[Notice, ...]) -> tuple[Notice, ...]:

@@ -64,10 +64,10 @@ class Standings:
         self._all: set[Standing] = set()
         self._newest = 0
 
-    def new(self, user: str = SUPERUSER) -> Standing:
+    def new(self, user: str = SUPERUSER, user_id: int | None = None) -> Standing:
         """The standing of a new session."""
         self._newest += 1
-        standing = Standing(self, user, self._newest)
+        standing = Standing(self, user, user_id, self._newest)
         self._all.add(standing)
         return standing
 
@@ -164,11 +164,11 @@ class Standing:
         "tracing",
     )
 
-    def __init__(self, others: Standings, user: str, number: int) -> None:
+    def __init__(self, others: Standings, user: str, user_id: int | None, number: int) -> None:
         self._others = others
         self.number = number
         self.activity = Activity()
-        self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user)
+        self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
         self._login_path = read_path(DEFAULT_PATH, user)
         self.hot_tables = others.hot_tables
         self.block: TransactionBlock | None = None

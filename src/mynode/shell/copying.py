@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +13,7 @@ from mynode.client.plain_values import plain_value
 from mynode.client.repetition import Repetition
 from mynode.client.session import Session
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
-from mynode.postgres.copying import is_copy
+from mynode.postgres.copying import insert_of, is_copy
 from mynode.postgres.formats import text_of
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
@@ -26,7 +26,7 @@ _COMMAND: Final = re.compile(
     r"(?P<what>\(.*\)|.*?)\s+(?P<way>from|to)\s+(?P<file>'(?:[^']|'')+'|[^\s;']+)(?P<options>.*)",
     re.IGNORECASE | re.DOTALL,
 )
-_CHUNK_BYTES: Final = 64 * 1024
+_CHUNK_BYTES: Final = 1024 * 1024
 
 
 class CopyData(Frozen):
@@ -111,15 +111,12 @@ def _encoded(value: Value) -> bytes:
 class Incoming:
     """A COPY FROM that takes its data in pieces. All rows are one transaction, unless the session has one already."""
 
-    def __init__(self, session: Session, copy: ast.Copy, columns: Iterable[str]) -> None:
+    def __init__(self, session: Session, copy: ast.Copy, columns: Sequence[ColumnInfo]) -> None:
         """Use `begin`."""
-        names = list(columns)
         self._session = session
         self._table = _table(copy)
-        self._reader = reader_for(copy.options, names)
-        places = ", ".join("?" * len(names))
-        into = f"{self._table} ({', '.join(map(quoted, names))})"
-        self._insert = f"INSERT INTO {into} OVERRIDING SYSTEM VALUE VALUES ({places})"
+        self._reader = reader_for(copy.options, [column.name for column in columns])
+        self._insert = insert_of(copy, columns)
         self._is_own_transaction = session.transaction_status is TransactionStatus.IDLE
         self._count = 0
 
@@ -129,7 +126,7 @@ class Incoming:
         if copy.options.format is ast.CopyFormat.BINARY:
             raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
         described = await session.execute(f"SELECT {_names(copy) or '*'} FROM {_table(copy)} LIMIT 0")
-        incoming = cls(session, copy, [column.name for column in described.columns])
+        incoming = cls(session, copy, described.columns)
         if incoming._is_own_transaction:
             await session.begin()
         return incoming
@@ -170,7 +167,7 @@ class Incoming:
         finally:
             if self._is_own_transaction and not is_done:
                 self._session.abandon()
-        self._count += repetition.result.runs
+        self._count += repetition.result.rows_affected
 
 
 async def file_data(path: Path) -> AsyncIterator[bytes]:

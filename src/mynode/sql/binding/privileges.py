@@ -124,8 +124,9 @@ def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
 
     Raises `UndefinedObjectError` if it was dropped, or `InsufficientPrivilegeError` if the user may not be this role.
     """
-    login, user, name = who or identity()
-    if login not in catalog.roles:  # Not `find_role`: a dropped user `postgres` must not become the superuser.
+    login, user, name, login_id = who or identity()
+    # Not `find_role`: a dropped user `postgres` must not become the superuser.
+    if login not in catalog.roles or login_id not in (None, catalog.roles[login].id):
         raise UndefinedObjectError(f'role "{login}" does not exist')
     found = find_role(catalog, name)
     if user != login and not find_role(catalog, login).is_superuser:
@@ -145,7 +146,7 @@ def find_role(catalog: Catalog, name: str, position: int | None = None) -> Role:
 
 def role_named(catalog: Catalog, name: ast.Identifier) -> Role:
     """The role that a statement names, which can also be CURRENT_USER and the like. Raises `UndefinedObjectError`."""
-    _, user, role = identity()
+    _, user, role, _ = identity()
     found = role if name.name in _CURRENT else user if name.name == "session_user" else name.name
     return find_role(catalog, found, name.position)
 
