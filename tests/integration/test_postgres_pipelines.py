@@ -169,6 +169,13 @@ async def test_an_error_in_an_explicit_transaction_leaves_it_failed(client: Clie
     ]
 
 
+async def test_rollback_can_be_prepared_in_a_failed_transaction(client: Client) -> None:
+    """pgjdbc does so."""
+    await client.ask(run("BEGIN", "SELECT 1/0"))
+    assert await client.ask(parse("SELECT 1", "query")) == ["25P02", "ZE"]
+    assert await client.ask(parse("ROLLBACK", "end") + run("ROLLBACK")) == ["ROLLBACK", "ZI"]
+
+
 async def test_a_wrong_request_is_answered_after_the_statements_before_it(client: Client) -> None:
     wrong_value = parse("SELECT $1", "", 23) + execute("x")
     ran = run("SELECT 1", "SELECT 2", "SELECT 3")

@@ -5,6 +5,7 @@
                     [cli :as cli]
                     [generator :as gen]
                     [tests :as tests]]
+            [jepsen.mynode.client :as client]
             [jepsen.mynode.db :as db]
             [jepsen.mynode.namespaces :as namespaces]
             [jepsen.mynode.nemesis :as nemesis]
@@ -31,6 +32,7 @@
             :checker (checker/compose {:workload checker
                                        :stats (checker/stats)
                                        :errors (checker/unhandled-exceptions)
+                                       :sqlstates client/checker
                                        :nemesis nemesis/checker
                                        :perf (checker/perf)
                                        :internal-errors (checker/log-file-pattern #"internal error|Traceback" "node.log")})

@@ -130,7 +130,8 @@ class Runner:
             declared: the types that the client gives the first parameters; None where it leaves the choice to the
                 server.
         """
-        self.standing.check_usable()
+        if not isinstance(parsed.control, ast.TransactionControl):  # drivers prepare the ROLLBACK of a failed block
+            self.standing.check_usable()
         columns: tuple[ColumnInfo, ...] = ()
         types: tuple[str, ...] = ()
         if parsed.control is None:

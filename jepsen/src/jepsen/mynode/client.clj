@@ -1,6 +1,7 @@
 (ns jepsen.mynode.client
   "A client that talks to one node by PostgreSQL's JDBC driver."
-  (:require [jepsen [client :as client]
+  (:require [jepsen [checker :as checker]
+                    [client :as client]
                     [util :as util]]
             [next.jdbc :as jdbc]
             [next.jdbc.result-set :as rs])
@@ -33,6 +34,14 @@
   (let [state (or (.getSQLState e) "")
         open? (and (not= :read (:f op)) (re-find #"^(40003|08|57P01|XX|$)" state) (not= "08001" state))]
     (assoc op :type (if open? :info :fail) :error [state (.getMessage e)])))
+
+(def checker
+  "Fails on errors that no fault, conflict or overdrawn account explains. Refusing everything is consistent, too."
+  (reify checker/Checker
+    (check [_ _test history _opts]
+      (let [states (->> history (map :error) (filter vector?) (map first) (filter string?)
+                        (remove #(re-find #"^(08|40|53|57|23514)" %)))]
+        {:valid? (empty? states) :unexpected (frequencies states)}))))
 
 (defrecord SqlClient [node conn tables run]
   client/Client

@@ -58,7 +58,8 @@
 (defn rw-register
   "As `list-append`, with registers. They show less of the order, but overwrite, as most applications do."
   [_opts]
-  (assoc (wr/test {:key-count 8 :max-txn-length 4 :max-writes-per-key 64 :linearizable-keys? true
+  ; Not :linearizable-keys?, with which Elle 0.2.6 reports cycles that are not in the history; see docs/verification.md.
+  (assoc (wr/test {:key-count 8 :max-txn-length 4 :max-writes-per-key 64 :wfr-keys? true
                    :consistency-models [:strict-serializable]})
          :client (registers)))
 
