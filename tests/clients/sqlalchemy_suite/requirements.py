@@ -43,7 +43,7 @@ tuple_in_w_empty computed_columns_stored computed_columns_default_persisted
 computed_columns_reflect_persisted time_timezone datetime_interval indexes_with_expressions
 reflect_indexes_with_expressions index_reflects_included_columns window_functions window_range window_range_numeric
 window_range_non_numeric create_temp_table_as has_temp_table temp_table_comment_reflection temporary_views
-json_deserializer_binary legacy_unconditional_json_extract
+legacy_unconditional_json_extract
 unicode_ddl unique_constraints_reflect_as_index update_from uuid_data_type view_column_reflection view_reflection views
 """
 """Requirements that are closed unless a dialect opens them."""
@@ -59,6 +59,11 @@ class Requirements(SuiteRequirements):
     def computed_columns(self) -> Any:
         """SQLAlchemy warns that PostgreSQL 15 stores all of them."""
         return exclusions.warns_if("postgresql", ".*VIRTUAL", assert_=False)
+
+    @property
+    def json_deserializer_binary(self) -> Any:
+        """psycopg passes bytes to it, and asyncpg passes text."""
+        return exclusions.only_if(lambda config: config.db.driver == "psycopg")
 
     def get_isolation_levels(self, config: Any) -> dict[str, object]:
         """All of the dialect's."""
