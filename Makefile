@@ -33,9 +33,9 @@ lint: .venv/.dev ## Check style, types and layers
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 
-unit: .venv/.dev ## Run all tests, with a worker for each processor
+unit: .venv/.dev ## Run all tests, with a worker for each processor and one for the clusters, which mostly wait
 	@$(BIN)/python -m compileall -q src tests # else each node a test starts may compile 500 modules
-	$(BIN)/pytest --numprocesses auto --maxprocesses 8 --dist loadgroup
+	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --maxprocesses 8 --dist loadgroup
 
 soak: .venv/.dev ## Run the random tests for much longer
 	MYNODE_LONG=1 $(BIN)/pytest tests/property --numprocesses auto --maxprocesses 8 --dist loadgroup
