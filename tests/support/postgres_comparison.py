@@ -36,6 +36,7 @@ QUERIES_PER_CASE: Final = 20
 _KEYS: Final = ("", ", PRIMARY KEY (id)", ", PRIMARY KEY (id)", ", UNIQUE (a, id)")
 _NOT_SUPPORTED: Final = "0A000"
 """For example, a FULL JOIN needs an equality."""
+_TIMED_OUT: Final = "57014"
 _OVERFLOW: Final = "22003"
 """Whether an overflow occurs depends on the order in which conditions are tested."""
 
@@ -71,6 +72,9 @@ class Comparison:
 
     def _compare(self, query: str, database: SqlDatabase, setup: Sequence[str], tally: Tally) -> None:
         expected, expected_error = self._ask(query)
+        if expected_error[:5] in (_NOT_SUPPORTED, _TIMED_OUT):  # Some of these would run for hours here.
+            tally.left_out["queries that PostgreSQL does not support or finish"] += 1
+            return
         found: list[Row] = []
         error = ""
         try:
@@ -79,9 +83,7 @@ class Comparison:
             raise
         except MyNodeError as raised:
             error = f"{raised.sqlstate}: {raised}"
-        if expected_error[:5] == _NOT_SUPPORTED:
-            tally.left_out["queries that PostgreSQL does not support"] += 1
-        elif error[:5] != expected_error[:5] and _OVERFLOW in (error[:5], expected_error[:5]):
+        if error[:5] != expected_error[:5] and _OVERFLOW in (error[:5], expected_error[:5]):
             tally.left_out["overflows in only one of them"] += 1
         elif error[:5] != expected_error[:5] or _plain(found) != _plain(expected):
             here, there = error or bag(found), expected_error or bag(expected)
