@@ -37,9 +37,10 @@ async def statuses(cluster: RealCluster) -> list[NodeStatus]:
 async def test_strangers_and_a_copied_configuration_stop_no_member(tmp_path: Path) -> None:
     async with real_cluster(tmp_path, nodes=3) as cluster:
         await cluster.wait_for_leader()
-        before = await statuses(cluster)
         async with mynode.trio.connect(",".join(map(str, cluster.addresses))) as client, load(client, 2) as work:
             await work.more(20)
+            await cluster.wait_until_caught_up()
+            before = await statuses(cluster)
             await greet_without_token(before, cluster.addresses)
             await work.more(20)
             await start_a_copy_of(3, cluster)

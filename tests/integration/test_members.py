@@ -177,7 +177,7 @@ async def test_what_the_members_do_not_allow_is_refused(autojump_clock: MockCloc
         assert "ids are never reused" in await refused(cluster, ChangeKind.ADD_LEARNER, 9)
         await cluster.crash(first)
         await trio.sleep(5)
-        assert "too few of the remaining voters" in await refused(cluster, ChangeKind.REMOVE, second)
+        assert "fewer than a majority" in await refused(cluster, ChangeKind.REMOVE, second)
 
 
 async def test_a_leader_that_goes_hands_over(autojump_clock: MockClock) -> None:

@@ -59,7 +59,7 @@ def test_no_lease_outlives_what_keeps_votes_back(size: int, batch: int) -> None:
 def test_everything_happens_within_a_few_schedules(size: int) -> None:
     """Every event of a core, every message, every action of the schedules; every effect but those of lies."""
     missing = set(MUST_HAPPEN)
-    for seed in range(1_000, 1_040):
+    for seed in range(1_000, 1_200):
         schedule = RandomSchedule(seed, size)
         schedule.run(ACTIONS)
         missing -= {name for name, count in schedule.happened.items() if count}

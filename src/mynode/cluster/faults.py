@@ -20,7 +20,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from enum import StrEnum
+from functools import partial
 from itertools import permutations
+from operator import ne
 from typing import Final, assert_never
 
 import trio
@@ -98,8 +100,10 @@ class Faults:
         """Tell the node what is broken, now and after each change."""
         assert process.stdin is not None
         with suppress(trio.BrokenResourceError):  # the process has ended
-            async for faults in self.broken[node].eventual_values():
+            while True:
+                faults = self.broken[node].value
                 await process.stdin.send_all(faults.line())
+                await self.broken[node].wait_value(partial(ne, faults))
 
     async def may_start(self, node: NodeId) -> None:
         """Wait until the node is not meant to be dead."""

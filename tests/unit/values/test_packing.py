@@ -45,6 +45,7 @@ def test_there_is_no_minus_zero() -> None:
     [
         (0, b""),
         (11, b"\0" * 16),
+        (99, b"\0" * 16),
         *((1, text) for text in (b"", b"1e999999999", b"sNaN", b"1_0", b" 1", b".5", b"5.", b"9" * 16_385)),
         (2, b"\0\0\0\0"),
         (2, b"\xff\xff\xff\xff"),
@@ -55,7 +56,7 @@ def test_there_is_no_minus_zero() -> None:
     ],
 )
 def test_what_is_no_value(code: int, data: bytes) -> None:
-    with pytest.raises(ValueError, match=r"is not a SQL value|out of range"):
+    with pytest.raises(ValueError, match=r"is not a SQL value|out of range|invalid length"):
         unpack_value(code, data)
 
 

@@ -14,7 +14,7 @@ from functools import cache, partial
 from typing import Final
 
 from mynode.base.limits import MAX_ROW_BYTES
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
     InvalidParameterValueError,
@@ -90,7 +90,7 @@ def _has_key(document: Jsonb, key: str) -> bool:
 
 def _has_keys(document: Jsonb, keys: Array, decide: Callable[[Iterator[bool]], bool]) -> bool:
     known = _keys(document)
-    return decide(quoted(key) in known for key in keys if key is not None)
+    return decide(quoted(key) in known for key in with_pauses(keys) if key is not None)
 
 
 # --- whole documents -------------------------------------------------------------------------------------------------
