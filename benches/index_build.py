@@ -49,7 +49,7 @@ def report(title: str, writers: list[Writer]) -> None:
 
 
 async def load(client: Client, rows: int) -> None:
-    await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, note TEXT)")
+    await client.execute("CREATE TABLE t (id BIGINT PRIMARY KEY, a INTEGER, note TEXT)")
     first = min(rows, 1_000)
     await client.execute(f"INSERT INTO t VALUES {', '.join(f'({n}, {n * 7919 % 1009}, NULL)' for n in range(first))}")
     loaded = first
