@@ -32,13 +32,13 @@ class Alarms:
             self._timer.deadline = self._earliest = deadline
 
     def clear(self, ring: Callable[[], None]) -> None:
-        """Do not call it."""
+        """Remove the alarm for `ring`, if there is one."""
         self._deadlines.pop(ring, None)
 
     def ring_until(self, time: float) -> None:
         """Call the functions whose deadline is not after `time`."""
         for ring in [ring for ring, deadline in self._deadlines.items() if deadline <= time]:
-            if self._deadlines.pop(ring, None) is not None:  # An earlier one may have cleared it.
+            if self._deadlines.pop(ring, None) is not None:  # An earlier alarm may have cleared this one.
                 ring()
 
     async def run(self) -> None:

@@ -76,8 +76,9 @@ class CheckpointerActor:
         self._run_blocking = run_blocking
         self._incoming = IncomingSnapshot(disk)
         self._last_part_s: float | None = None
-        """When a chunk last arrived; None if no chunks are stored. At first the start of the node, as chunks may be
-        left from before."""
+        """When a chunk last arrived; None if no chunks are stored. Initially the node's start time, because an earlier
+        run may have left chunks behind.
+        """
         self._is_disk_full = False
         self._held: dict[LogIndex, tuple[HeldCheckpoint, float]] = {}
         """The checkpoints that are being sent, by index, and when a follower last asked for a chunk of each."""
@@ -201,7 +202,7 @@ class CheckpointerActor:
         try:
             await self._run_blocking(lambda: self._incoming.prepare_install(snapshot.index, snapshot.term, membership))
         except CorruptionError as error:
-            log.warning("a damaged snapshot was received and is not installed", reason=str(error))
+            log.warning("the received snapshot is damaged and was not installed", reason=str(error))
             return False
         finished = trio.Event()
         await self._log_store.send(FinishInstall(lambda raft_log: finish_install(self._disk, raft_log), finished))

@@ -8,7 +8,7 @@ The leader keeps the claims of all nodes in memory. Here t1 and t2 both want row
 | t2 runs SELECT … FOR UPDATE  | t1; t2 waits                |                                                  |
 | t1 commits, as log entry 90  | t2                          | t2: granted; read the row again, after entry 90  |
 
-Claims only save transactions from conflicts; they do not ensure correctness. Conflicts are still found when a COMMIT is
+Claims only help to avoid conflicts; they do not ensure correctness. Conflicts are still found when a COMMIT is
 validated. So a claim may be lost at any time: when the leader changes, when a link breaks, or after `CLAIM_TICKS`. At
 worst, one of two transactions then fails with SQLSTATE 40001.
 """
@@ -38,7 +38,7 @@ class _Claimant:
         node: the node that runs it.
         keys: the keys of its claimed rows, each with whether the claim is shared (FOR SHARE).
         wanted: its unanswered request.
-        ticks: how long it has been known.
+        ticks: its age.
     """
 
     node: NodeId
@@ -48,7 +48,8 @@ class _Claimant:
 
 
 class Claims:
-    """Sends the claims of this node's transactions to the leader. While this node leads, it keeps those of all nodes.
+    """Sends the claims of this node's transactions to the leader. While this node leads, it tracks the claims of all
+    nodes.
 
     Args:
         post: sends messages to another node; returns False if they could not be sent.
@@ -140,14 +141,14 @@ class Claims:
         return ClaimResponse(id_, ClaimVerdict.GRANTED, self._others(id_, taken), last_index())
 
     def _conflicting(self, id_: ProposalId, key: bytes, *, is_shared: bool) -> set[ProposalId]:
-        """The other transactions whose claim on the row excludes this one."""
+        """The other transactions whose claims on the row conflict with this claim."""
         holders = self._rows.get(key)
         if holders is None:
             return set()
         return {other for other in holders if other != id_ and not (is_shared and self._claimants[other].keys[key])}
 
     def _others(self, id_: ProposalId, taken: list[bytes]) -> tuple[bytes, ...]:
-        """The rows to skip: those in `taken`, and other claimed rows of their tables, which it would try next."""
+        """The rows to skip: `taken`, and the other claimed rows of the same tables, which would be tried next."""
         if not taken:
             return ()
         tables = {key[:AREA_BYTES] for key in taken}
@@ -160,7 +161,7 @@ class Claims:
         return tuple(found)
 
     def _waits_for_itself(self, id_: ProposalId) -> bool:
-        """Whether there would be a deadlock: another transaction waits for this one, which would wait for it."""
+        """Whether waiting would cause a deadlock."""
         seen: set[ProposalId] = set()
         waiting = [id_]
         while waiting:
@@ -186,14 +187,14 @@ class Claims:
         self._is_settled = False
 
     def tick(self) -> None:
-        """Drop claims that are too old: the message that gives them back may have been lost."""
+        """Drop claims that are too old: the message that releases them may have been lost."""
         for id_, claimant in list(self._claimants.items()):
             claimant.ticks += 1
             if claimant.ticks >= CLAIM_TICKS:
                 self._forget(id_)
 
     def follow(self, leader: NodeId | None) -> None:
-        """The leader has changed; None if there is none now. All claims are lost."""
+        """Drop all claims, because the leader has changed. `leader` is None if there is no leader."""
         self._leader = leader
         self._claimants.clear()
         self._rows.clear()

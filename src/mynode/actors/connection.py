@@ -23,12 +23,12 @@ class FrontConnection:
     """Connects one client stream or call with its sessions. Both directions are bounded.
 
     While a client does not read, its sessions wait in `put`, so a slow client needs little memory. Large results come
-    in parts, of which even fewer may wait.
+    in parts, which have an even lower limit.
 
     Args:
         route: hands requests to their sessions, and returns those that the node cannot take.
         on_close: called once, when the client has gone or the node closes the connection.
-        user: who has logged in. All sessions of the connection are theirs.
+        user: the authenticated user, who owns all sessions of the connection.
     """
 
     def __init__(self, route: Route, on_close: Callable[[FrontConnection], None], user: str = SUPERUSER) -> None:
@@ -38,7 +38,7 @@ class FrontConnection:
         self._on_close = on_close
         self._replies, self._outbox = trio.open_memory_channel[StatementReply | None](CONNECTION_OUTBOX_REPLIES)
         self._parts = trio.Semaphore(CONNECTION_OUTBOX_PARTS)
-        """How many more replies that are not final may wait."""
+        """The remaining room in the queue for partial replies."""
         self._refused: list[StatementReply] = []
         self._members: KnownMembers | None = None
         self._closed = False
@@ -78,7 +78,7 @@ class FrontConnection:
             return replies + refused
 
     def take_members(self) -> KnownMembers | None:
-        """News about the cluster's members from `tell`, once."""
+        """Return and clear the member list that `tell` has stored."""
         members, self._members = self._members, None
         return members
 
@@ -125,7 +125,7 @@ class FrontConnection:
             self._replies.send_nowait(None)
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
-        """Answer a statement with an error, instead of a session."""
+        """Answer a statement with an error, without passing it to a session."""
         if not isinstance(request, StatementRequest):
             return
         reply = StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error))

@@ -18,9 +18,9 @@ T = TypeVar("T")
 
 @contextmanager
 def disk_thread() -> Iterator[RunBlocking]:
-    """Runs the jobs of one task, which must give it no more jobs after a cancellation.
+    """Run the jobs of one task. After a cancellation, the task must not submit any more.
 
-    The thread writes a byte to a pipe after each job. The end of the block waits for the last job.
+    The thread writes a byte to a pipe after each job. Leaving the block waits for the last job.
     """
     jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
     errors: list[BaseException] = []

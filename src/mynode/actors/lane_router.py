@@ -17,11 +17,10 @@ from mynode.session.lane_api import LaneAnswer, LaneMessage, LaneRefusal, LaneRe
 
 
 class LaneRouterActor:
-    """Routes each statement to the node that leads, as far as this node knows. If that is wrong, the lane there
-    refuses.
+    """Routes each statement to the node that is believed to lead. If it does not, its lane refuses the statement.
 
-    Invariants: `_pending` holds the unanswered requests to other nodes, by node and number. Each session has at most
-    one there that it still waits for.
+    Invariants: `_pending` holds the unanswered requests to other nodes, by node and number. A session waits for at most
+    one of them.
     """
 
     def __init__(

@@ -39,9 +39,9 @@ class _Link:
 class PeerLinks:
     """A `PeerLinkActor` for each other member, and temporary ones for nodes that are not members.
 
-    This node must also answer nodes that are not members, as far as it knows: the leader that introduces a joining node
-    to the cluster, a node that must learn that it was removed, or one that was removed a moment ago. Such a node tells
-    its own address, by `greet`.
+    This node must also answer nodes that it does not know as members: the leader that introduces a joining node to the
+    cluster, a node that must learn that it was removed, or one that was removed a moment ago. Such a node announces its
+    address through `greet`.
 
     Args:
         addresses: addresses from the node's settings, which take precedence over those in the log.
@@ -49,7 +49,7 @@ class PeerLinks:
         displaced: set when another node knows this node with another data directory.
 
     Attributes:
-        counts: of the messages that are sent, for those who watch the node.
+        counts: counters of sent messages, for clients that watch the node.
 
     Invariants: there is at most one link per node, and at most `MAX_PEERS` links to nodes that are not members.
     """

@@ -58,7 +58,8 @@ class LogStoreActor:
     """Appends to the raft log, syncs it and reads from it.
 
     A disk error ends the node: a failed fsync must not be repeated, because the second one can report success although
-    the data is lost. Only if the disk is full, the append is repeated until it succeeds; reads continue meanwhile.
+    the data is lost. The only exception is a full disk: then the append is repeated until it succeeds; reads continue
+    meanwhile.
 
     Invariant: at most one append is unanswered. `_unwritten` is the one that the full disk has rejected.
     """
@@ -105,7 +106,7 @@ class LogStoreActor:
         """Append first, because writes wait for it. Loads that were requested earlier just see a longer log."""
         for message in batch:
             if isinstance(message, AppendPersists):
-                invariant(self._unwritten is None, "raft sends an append once the one before is answered")
+                invariant(self._unwritten is None, "raft sends an append only after the previous one is answered")
                 self._unwritten, self._retry_at_s = message, trio.current_time()
         if self._unwritten is not None and trio.current_time() >= self._retry_at_s:
             await self._append(self._unwritten)
@@ -155,7 +156,7 @@ class LogStoreActor:
             await self._raft.send(Compacted(self._log.first_index))
 
     async def _finish_install(self, install: FinishInstall) -> None:
-        """Repeat this until it succeeds, and do nothing else before: the new state needs the new log."""
+        """Retry until the installation succeeds, before any other work: the new state needs the new log."""
         while True:
             try:
                 await self._run_blocking(lambda: install.finish(self._log))

@@ -1,4 +1,4 @@
-"""Decides who a client is. Every protocol asks here, before a client gets a session.
+"""Authenticates clients. Every protocol calls this module before a client gets a session.
 
 | the client                                                | logs in by                                               |
 |-----------------------------------------------------------|----------------------------------------------------------|
@@ -13,7 +13,7 @@ includes clients on other machines.
 A node that was down may know an old password of the superuser, or none.
 So until it has caught up once, it admits clients only to monitoring.
 
-A wrong password costs a second. A user that does not exist looks like one with another password.
+A wrong password is answered after a second. An unknown user gets the same answer as a wrong password.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Caller(Frozen):
 
     @classmethod
     def of(cls, peer: object, own: object, certificate: Mapping[str, Any] | None) -> Caller:
-        """The caller at the other end of a socket with these names, which has shown this certificate."""
+        """The caller on a socket with these addresses, who presented this certificate."""
         there, here = _host(peer), _host(own)
         return cls(there, bool(there) and (there == here or _is_loopback(there)), user_of(certificate))
 
@@ -84,10 +84,10 @@ def _is_loopback(host: str) -> bool:
 
 
 class Logins:
-    """Checks the users of one node.
+    """Authenticates the clients of one node.
 
     Args:
-        trusts_network: whether clients on other machines are like those on this one (`insecure = true`).
+        trusts_network: whether remote clients are treated like local ones (`insecure = true`).
     """
 
     def __init__(
@@ -125,10 +125,10 @@ class Logins:
         return await self._sessions.roles(fresh=False)
 
     async def admit(self, caller: Caller, name: str | None, *, needs_proof: bool = False) -> str | Verifier:
-        """The user, if the client needs no password. Otherwise what to check the password with.
+        """The user's name if the client needs no password; otherwise the verifier for the password.
 
-        `name` is None if the client names no user. Then it is the one in its certificate, or the superuser. With
-        `needs_proof`, being on the node's machine is not enough.
+        `name` is None if the client names no user; the default is the user in its certificate, or else the superuser.
+        With `needs_proof`, being on the node's machine is not enough.
 
         Raises `NotProvenError` if the client must say who it is.
         """
@@ -147,7 +147,9 @@ class Logins:
         return Verifier.parse(role.password) or self._nobodys(wanted)
 
     async def log_in(self, caller: Caller, name: str | None, password: str, *, needs_proof: bool = False) -> str:
-        """The user, who has sent a password if one is needed. Raises `InvalidPasswordError` or `NotProvenError`."""
+        """Check the password, if one is needed, and return the user. Raises `InvalidPasswordError` or
+        `NotProvenError`.
+        """
         admitted = await self.admit(caller, name, needs_proof=needs_proof)
         if isinstance(admitted, str):
             return admitted
@@ -157,7 +159,7 @@ class Logins:
         return await self.name_of(caller, user, admitted)
 
     async def check_operator(self, caller: Caller, name: str | None, password: str) -> None:
-        """Raises an error unless the client has proved to be a member of the role `mynode_operator`."""
+        """Raise an error unless the client authenticates as a member of the role `mynode_operator`."""
         await self.catch_up()
         user = await self.log_in(caller, name, password, needs_proof=True)
         roles = await self._sessions.roles(fresh=False)
@@ -168,7 +170,7 @@ class Logins:
             )
 
     async def name_of(self, caller: Caller, user: str, proven: Verifier) -> str:
-        """The role's name for a user who has shown the right password, since `postgres` can mean `mynode`.
+        """The role name of a user who gave the right password. It can differ from `user`: `postgres` can mean `mynode`.
 
         Raises `InvalidPasswordError` if the role was dropped or got another password during the login.
         """
@@ -178,7 +180,7 @@ class Logins:
         return role.name
 
     async def refusal(self, caller: Caller, user: str) -> InvalidPasswordError:
-        """The error for a wrong password. It takes a while, and is logged."""
+        """Log a wrong password, and return the error for it after a delay."""
         if (left_out := self._seldom.due("password")) is not None:
             log.warning("login failed", user=user[:_LOGGED_CHARS], host=caller.host, **left_out)
         await trio.sleep(FAILURE_S)
@@ -205,7 +207,7 @@ def _has_expired(role: Role) -> bool:
 
 
 def _how_to_begin(roles: Roles) -> str | None:
-    """A hint for the first login. Once the superuser has a password, strangers get none."""
+    """A hint for the first login; None once the superuser has a password."""
     if roles[SUPERUSER].password is not None:
         return None
     return "Connect from a node's machine, where no password is needed yet: ALTER USER mynode PASSWORD '…'."

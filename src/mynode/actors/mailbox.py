@@ -36,7 +36,7 @@ class Inbox(Generic[T]):
     def post(self, message: T, *, leave: int = 0) -> bool:
         """Add a message without waiting.
 
-        Returns False if the owner has gone, or if no more than `leave` places are free: those are reserved for others.
+        Returns False if the owner has gone, or if no more than `leave` slots are free: those are reserved for others.
         """
         if leave and self._waiting >= self._capacity - leave:
             return False
@@ -65,7 +65,7 @@ class Inbox(Generic[T]):
             raise
 
     async def drain(self, most: int | None = None) -> list[T]:
-        """Wait for a message, then take all waiting ones in order, `most` of them at most."""
+        """Wait for a message, then take up to `most` waiting messages, in order."""
         batch = [await self._receiver.receive()]
         if self._waiting > 1:
             receive_nowait = self._receiver.receive_nowait
@@ -88,7 +88,7 @@ class Inbox(Generic[T]):
             return left
 
     def close(self) -> list[T]:
-        """Accept no more messages. Returns the waiting ones, so that the owner can answer their replies."""
+        """Accept no more messages. Returns the waiting messages, so that the owner can answer them."""
         left = self.clear()
         self._receiver.close()
         self._sender.close()
@@ -117,7 +117,7 @@ class Reply(Generic[T]):
 
     def answer(self, value: T | MyNodeError) -> None:
         """Give the answer: a value, or the error that `wait` raises."""
-        invariant(self._answer is None, "an ask is answered once")
+        invariant(self._answer is None, "a request is answered only once")
         self._answer = value
         if self._task is not None:
             trio.lowlevel.reschedule(self._task)

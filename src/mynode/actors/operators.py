@@ -1,4 +1,4 @@
-"""Requests of operators to the raft actor: leadership transfers and changes of the members. A part of that actor."""
+"""The part of the raft actor that handles operators' requests: leadership transfers and membership changes."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class OperatorAsks:
             self._leader_changed(effects.leader_change)
 
     def refuse_all(self, error: MyNodeError) -> None:
-        """The node stops: answer all requests with this error."""
+        """Answer all requests with this error, because the node is stopping."""
         for ask in self._transfers:
             ask.reply.answer(error)
         for reply in self._changes.values():

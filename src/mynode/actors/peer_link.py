@@ -53,7 +53,7 @@ class PeerLinkActor:
         self._idle_stream: PeerStream | None = None
         """The open stream, while the actor waits for messages."""
         self.incarnation: Incarnation = ""
-        """The peer's incarnation, if the configuration has it."""
+        """The peer's incarnation, if the configuration records it."""
 
     def post(self, batch: PeerBatch) -> bool:
         """Send messages at once if no others wait, or else queue them. Returns False if the queue is full."""

@@ -41,7 +41,7 @@ class ClientConnection(Protocol):
     """A client's connection, which carries any number of SQL sessions. One task sends and one receives."""
 
     def submit(self, requests: Sequence[SessionRequest]) -> None:
-        """Hand requests to their sessions, in order. Never waits: over a bound, the answer is an error reply."""
+        """Hand requests to their sessions, in order. Never waits: a request over a limit gets an error reply."""
 
     async def replies(self) -> list[StatementReply]:
         """Wait for a reply, then take all waiting ones, in order.
@@ -50,7 +50,7 @@ class ClientConnection(Protocol):
         """
 
     def take_members(self) -> KnownMembers | None:
-        """News about the cluster's members for the client; None if there are none."""
+        """The cluster's members, if they have changed since the last call; otherwise None."""
 
     def close(self) -> None:
         """The client has gone: close its sessions and cancel their statements. May be called twice."""
@@ -60,18 +60,18 @@ class SessionPort(Protocol):
     """Accepts clients; implemented by rpc_front."""
 
     async def roles(self, *, fresh: bool) -> Roles:
-        """All roles by name: as this node knows them, or with all acknowledged changes.
+        """All roles by name, as this node knows them. With `fresh`, every acknowledged change is included.
 
-        Without a quorum, the second waits, or raises a `MyNodeError`.
+        Without a quorum, a `fresh` call waits or raises a `MyNodeError`.
         """
 
     def connect(self, user: str, *, with_members: bool = False) -> ClientConnection:
-        """Open a client connection for a user, whose identity is proven.
+        """Open a client connection for an authenticated user.
 
-        `with_members` also sends it the cluster's members, now and after each change.
+        With `with_members`, the client is sent the cluster's members, now and after each change.
 
         Raises:
-            NodeBusyError: a bound is reached.
+            NodeBusyError: a limit is reached.
             ShuttingDownError: the node is stopping.
             NoQuorumError: the node is still joining the cluster, and may be far behind.
         """
@@ -143,7 +143,7 @@ class NodeStatus(Frozen):
     """The newest log entry that is safe on the node's disk."""
 
     def fields(self) -> dict[str, object]:
-        """The status as JSON has it."""
+        """The status as JSON fields."""
         return {
             **{name: getattr(self, name) for name in self.__struct_fields__},
             "role": self.role.value,
@@ -156,7 +156,7 @@ class NodeStatus(Frozen):
 
 
 SentMessages: TypeAlias = Counter[tuple[NodeId, str]]
-"""How many messages were sent, by receiver and the name of their class."""
+"""The number of sent messages, by receiver and message class."""
 
 
 class ClusterPort(Protocol):
@@ -220,7 +220,7 @@ class ClockReading(Frozen):
 class PrecedenceRequest(Frozen):
     """Asks the leader's node to hold back all other proposals that write into these areas; see `actors.precedence`.
 
-    Without areas, the proposal no longer needs precedence.
+    A request without areas gives up precedence.
     """
 
     proposal: ProposalId
@@ -252,7 +252,7 @@ class TraceResponse(Frozen):
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
 PeerMessage: TypeAlias = Message | LaneMessage | PrecedenceMessage | ClaimMessage | TraceMessage | ClockReading
-"""All messages between nodes: those of Raft, the hot lane, precedence, claims, traces and the cluster clock."""
+"""All messages between nodes: Raft, the hot lane, precedence, claims, traces and the cluster clock."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
 
@@ -261,8 +261,8 @@ class Hello(Frozen):
     """The beginning of a stream between two nodes.
 
     Attributes:
-        sender: the sender's incarnation. receiver: the one that it expects of the receiver. Each is empty if it is not
-            known.
+        sender: the sender's incarnation.
+        receiver: the incarnation that the sender expects the receiver to have. Either is empty if unknown.
         format: the newest format that the sender reads (`base.versions`).
     """
 
@@ -277,7 +277,7 @@ class PeerPort(Protocol):
     def receive(self, sender: NodeId, messages: tuple[PeerMessage, ...], refuse: Refuse) -> None:
         """Hand messages to the actors. Never waits: if an inbox is full, they are dropped, which Raft tolerates.
 
-        If a message turns out to be one that no correct node sends, `refuse` is called to close the stream.
+        If a message turns out to violate the protocol, `refuse` is called to close the stream.
         """
 
     def greet(self, sender: NodeId, address: Address | None, hello: Hello) -> None:
@@ -290,7 +290,7 @@ class PeerPort(Protocol):
         """
 
     def hung_up(self, sender: NodeId) -> None:
-        """The stream of node `sender` has ended, perhaps with its process."""
+        """The stream of node `sender` has ended, perhaps because its process died."""
 
     def is_known_otherwise(self, peer: NodeId, incarnation: Incarnation) -> bool:
         """Whether the configuration has another incarnation for this peer, so that its messages must be ignored."""

@@ -1,6 +1,6 @@
 """Precedence: lets a transaction that has repeatedly failed validation commit, by holding back conflicting proposals.
 
-An optimistic transaction starves if others change the data that it reads more often than it can run. After a failure,
+An optimistic transaction starves if others keep changing the data that it reads before it can finish. After a failure,
 it asks the leader's node for precedence and names the areas of the key space that it read (`keyspace.Areas`, usually
 whole tables). While it has precedence, the leader holds back every other proposal that writes there.
 
@@ -38,7 +38,7 @@ from mynode.session.claims_api import ClaimMessage
 
 _Message: TypeAlias = PrecedenceMessage | ClaimMessage
 _EventOf: TypeAlias = Callable[[tuple[Proposal, ...]], events.Event]
-"""Makes the core's event for proposals, which depends on whether they are this node's or a peer's."""
+"""Wraps proposals in the core's event for local proposals, or for a peer's."""
 
 _LONGEST_READ: Final = 256 * KIB
 """Larger proposals are never held back: decoding one would take the leader milliseconds, and they are rare."""
@@ -58,7 +58,7 @@ class Precedence:
 
     def __init__(self, node_id: NodeId, post: Callable[[NodeId, tuple[_Message, ...]], bool]) -> None:
         self._claims = Claims(node_id, post)
-        """Who goes first among those that want the same rows."""
+        """Orders the transactions that want the same rows."""
         self._node_id = node_id
         self._post = post
         self._leader: NodeId | None = None
@@ -77,7 +77,7 @@ class Precedence:
         self._rest_ticks = 0
 
     def take(self, message: PrecedenceAsk | PrecedenceFromPeer | ClaimAsk | ClaimFromPeer) -> None:
-        """Handle a request of this node, or a message of another one."""
+        """Handle a local request, or a message from another node."""
         match message:
             case PrecedenceAsk():
                 self._ask(message)
@@ -126,7 +126,7 @@ class Precedence:
                 assert_never(message)
 
     def grant(self, last_index: Callable[[], LogIndex]) -> None:
-        """Give precedence to the next transaction, if it is time, and claimed rows to those that can have them.
+        """Grant precedence to the next transaction if its turn has come, and grant the claims that no longer conflict.
 
         `last_index` returns the end of the log, which then includes all proposals that were not held back.
         """
@@ -146,7 +146,7 @@ class Precedence:
             self._end()
 
     def follow(self, leader: NodeId | None) -> None:
-        """The leader changed, None if there is none: requests to the last leader may be lost, so refuse them."""
+        """Refuse all open requests, which a change of leader may have lost. `leader` is None if there is no leader."""
         self._claims.follow(leader)
         self._leader = leader
         self._end()
@@ -178,7 +178,7 @@ class Precedence:
     # --- proposals that are held back ---------------------------------------------------------------------------------
 
     def admitted(self, steps: list[events.Event]) -> list[events.Event]:
-        """The events for the core, without proposals that must wait now, and with those that no longer have to."""
+        """The events for the core: proposals that must wait are removed, and those whose wait is over are added."""
         if self._holder is None and not self._released:
             return steps
         found, self._released = self._released, []

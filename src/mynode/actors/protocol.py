@@ -22,11 +22,11 @@
 Senders may wait for a full inbox only along these arrows, so no two actors can wait for each other: checkpointer →
 log_store, sql_session, hot_lane → raft → state_machine. In the other direction nothing waits. A `Reply` always has room
 for its answer, and raft never waits for the disk: if log_store or checkpointer is full, raft keeps the message and
-tries again at its next turn. So raft always reads its inbox soon. `RAFT_RESERVED` places of that inbox are only for
+tries again at its next turn. So raft always reads its inbox soon. `RAFT_RESERVED` slots of that inbox are reserved for
 messages that must not be refused.
 
 Messages are immutable, except that the `Reply` in a request is answered once. Every request is answered exactly once,
-also at shutdown: an actor that ends answers its open requests and those in its inbox with `ShuttingDownError`.
+even at shutdown: an actor that ends answers its open requests and those in its inbox with `ShuttingDownError`.
 """
 
 from __future__ import annotations
@@ -62,8 +62,9 @@ FRONT_INBOX: Final = 1_024
 ROUTER_INBOX: Final = 2 * MAX_SESSIONS
 LANE_INBOX: Final = MAX_SESSIONS
 RAFT_RESERVED: Final = MAX_SESSIONS + 2 * LOG_INBOX + PAGES_INBOX + 16
-"""Places in raft's inbox for one `AbandonProposal` of each session and of the lane, and for the answers of log_store,
-checkpointer and state_machine."""
+"""Slots in raft's inbox for one `AbandonProposal` of each session and of the lane, and for the answers of log_store,
+checkpointer and state_machine.
+"""
 RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES + RAFT_RESERVED
 
 
@@ -92,7 +93,7 @@ class ReadAsk(Frozen):
 
 
 class FromPeer(Frozen):
-    """Messages from another node. `refuse` closes its stream, for messages that no correct node sends."""
+    """Messages from another node. `refuse` closes its stream if they violate the protocol."""
 
     sender: NodeId
     messages: tuple[Message, ...]
@@ -103,7 +104,7 @@ class PrecedenceAsk(Frozen):
     """A transaction that failed validation asks for precedence in these areas, for the proposal with this id.
 
     When it has precedence, the answer is the log's last index, which the transaction's view must include; 0 refuses it.
-    Without areas, and then without a reply, the transaction no longer needs precedence. See `actors.precedence`.
+    A request without areas has no reply, and gives up precedence. See `actors.precedence`.
     """
 
     proposal: ProposalId
@@ -119,7 +120,7 @@ class PrecedenceFromPeer(Frozen):
 
 
 class ClaimAsk(Frozen):
-    """Claim rows for a transaction; answered when it has them or cannot get them. Without `reply`, give them back."""
+    """Claim rows for a transaction; answered when it has them or cannot get them. Without `reply`, release them."""
 
     request: ClaimRequest
     reply: Reply[ClaimResponse] | None
@@ -180,7 +181,7 @@ class RaftStatusAsk(Frozen):
 
 
 class TransferAsk(Frozen):
-    """An operator, or this node because it stops, hands leadership to `to`, or to the best voter if None.
+    """Hand leadership to `to`, or to the best voter if None. Sent for an operator, or when this node is stopping.
 
     Answered with the new leader.
     """
@@ -253,7 +254,7 @@ class CutLog(Frozen):
     """From raft: delete entries before `first_wanted` or, if the log exceeds `limits.MAX_LOG_BYTES`, before
     `first_kept`.
 
-    Answered with `Compacted` if anything was deleted. Only whole segments are.
+    Answered with `Compacted` if anything was deleted. Only whole segments are deleted.
     """
 
     first_wanted: LogIndex
@@ -375,13 +376,13 @@ class Connection(Protocol):
 
     @property
     def user(self) -> str:
-        """Who has logged in."""
+        """The authenticated user."""
 
     async def put(self, reply: StatementReply) -> None:
         """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
-        """Answer a statement with an error, instead of a session."""
+        """Answer a statement with an error, without passing it to a session."""
 
     def tell(self, members: KnownMembers) -> None:
         """Tell the client about the cluster's members."""
@@ -398,7 +399,7 @@ class Submit(Frozen):
 
 
 class Disconnect(Frozen):
-    """Wakes rpc_front to close the sessions of connections that have ended, of which it has a list.
+    """Wakes rpc_front to close the sessions of the connections that are listed as ended.
 
     May be dropped if the inbox is full, because then rpc_front wakes anyway.
     """

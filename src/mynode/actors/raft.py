@@ -88,7 +88,8 @@ class RaftActor:
     """Steps the core with all waiting messages at once, then carries out its effects. Never waits for the disk.
 
     Attributes:
-        membership: the configuration in use on this node. known_members: the members as clients see them.
+        membership: the configuration in use on this node.
+        known_members: the members as clients see them.
         removed: set when the node is no longer a member, so that it must stop.
 
     Invariants:
@@ -96,8 +97,8 @@ class RaftActor:
       index is not known yet.
     - `_held` holds the messages that may leave only once a persist is durable, in order.
     - log_store has at most one append at a time; `_unpersisted` holds the persists that came since.
-    - state_machine gets entries of at most about `MAX_UNAPPLIED_BYTES` ahead. Each half of these bytes ends with an
-      `ApplyEntries` that asks for `Applied`; while two of them are unanswered, delivery pauses.
+    - state_machine's backlog is at most about `MAX_UNAPPLIED_BYTES`. After each half of that amount, an `ApplyEntries`
+      asks for `Applied`; delivery pauses while two of these are unanswered.
     """
 
     def __init__(
@@ -116,7 +117,7 @@ class RaftActor:
         health: Health,
         tracer: Tracer,
     ) -> None:
-        """`clock` returns seconds, never stops, and is for leases; None turns them off. `now_ms` dates new entries."""
+        """`clock` measures leases in seconds and must never stop; None disables leases. `now_ms` dates new entries."""
         self._core = core
         self._clock = clock
         self._now_ms = now_ms
@@ -188,7 +189,7 @@ class RaftActor:
                 self._tick_waits = self._inbox.post(TickNow(), leave=RAFT_RESERVED)
 
     def status(self) -> RaftStatus:
-        """What the core knows now, for simulations. Others ask by `RaftStatusAsk`."""
+        """The core's status, for simulations. Other callers send `RaftStatusAsk`."""
         return self._core.status()
 
     def has_lease(self) -> bool:
@@ -259,7 +260,7 @@ class RaftActor:
         return steps
 
     def _heard_of_room(self, *, is_full: bool) -> list[events.Event]:
-        """If the disk is full and this node leads, another node should lead, which can go on writing."""
+        """If the disk is full and this node leads, hand leadership to a node that can still write."""
         if is_full:
             self._health.begins(Trouble.DISK_FULL, "its disk is full, so it accepts no writes until there is space")
         else:
@@ -270,7 +271,7 @@ class RaftActor:
         return [events.TransferLeadership(None)] if is_full else []
 
     def _abandon(self, id_: ProposalId) -> Iterator[ProposalId]:
-        """Yield the proposal if the core must cancel it, and not if it was still held back."""
+        """Yield the proposal if the core must cancel it. A proposal that is still held back is withdrawn instead."""
         if self._precedence.withdraw(id_):
             self._proposers.pop(id_).answer(Conflicted(b""))  # It never reached a log.
         elif id_ in self._proposers:
@@ -294,7 +295,7 @@ class RaftActor:
         return [events.CancelRead(token) for token in dead]
 
     def _is_time_to_give_up(self) -> bool:
-        """Whether it is time to fail requests that were already waiting at the last such time.
+        """Whether to fail the requests that have been waiting since this last returned True.
 
         This happens every `PATIENCE_TICKS` while there is no leader or the disk is full, since another node may work.
         """
@@ -328,7 +329,8 @@ class RaftActor:
             self._tracer.appended(effects.persist.entries, self._last_persist)
         if effects.committed:
             self._tracer.reached(Point.COMMITTED, effects.committed)
-        self._send(effects.send)  # After the tracer's notes, or a receiver could note its step before its cause.
+        # Send after the tracer has taken its notes, or a receiver's step could be dated before its cause.
+        self._send(effects.send)
         self._loads.extend(effects.load)
         self._cut_log()
         self._hand_to_log_store()
@@ -365,7 +367,7 @@ class RaftActor:
             self._loads.popleft()
 
     def _cut_log(self) -> None:
-        """After a checkpoint, delete log entries that neither this node nor, probably, another one will need."""
+        """After a checkpoint, delete the log entries that this node does not need and others are unlikely to."""
         if self._checkpoint is None:
             return
         index, kept_after = self._checkpoint.index, self._checkpoint.log_needed_after
@@ -471,7 +473,7 @@ class RaftActor:
         self.leader.value = change
 
     def _refuse_all(self) -> None:
-        """The node stops: answer all open requests."""
+        """Answer all open requests, because the node is stopping."""
         stopping = ShuttingDownError.of_node()
         for handed_over in self._unsent:
             match handed_over:
@@ -507,7 +509,7 @@ def _rejection(reason: RejectReason) -> MyNodeError:
                 hint="The statement was not executed. Check the other nodes with `mynode status`, then send it again.",
             )
         case RejectReason.BUSY:
-            return NodeBusyError("too many writes wait to be committed", hint="Send the statement again later.")
+            return NodeBusyError("too many writes are waiting to be committed", hint="Send the statement again later.")
         case RejectReason.SHUTTING_DOWN:
             return ShuttingDownError.of_node()
         case _:

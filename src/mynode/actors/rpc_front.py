@@ -21,12 +21,12 @@ from mynode.session.api import CancelRequest, CloseRequest, KnownMembers, Sessio
 
 
 class MakeSession(Protocol):
-    """Creates the actor of a new session, which does not run yet."""
+    """Creates the actor of a new session, without starting it."""
 
     def __call__(
         self, session_id: SessionId, inbox: Inbox[StatementRequest], connection: Connection
     ) -> SqlSessionActor:
-        """Create it; it answers on `connection`."""
+        """Create an actor that replies on `connection`."""
         ...
 
 

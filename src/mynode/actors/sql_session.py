@@ -74,7 +74,7 @@ _WAITS: Final[Mapping[type, str]] = {
     Claim: "locks_ms",
     Emit: "client_ms",
 }
-"""What a slow statement has waited for, in the log. The rest are other statements."""
+"""Labels for what a slow statement waited for, in the log. Any other wait is for other statements."""
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
 """A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
 
@@ -84,7 +84,8 @@ class Timeouts(Frozen):
 
     Attributes:
         idle_in_transaction_s: how long a transaction that has written may be idle, unless its session sets another
-        limit. statement_s: for a statement, unless its client or its session sets a shorter one; 0 for no limit.
+            limit.
+        statement_s: for a statement, unless its client or its session sets a shorter one; 0 for no limit.
         view_s: how old a read view may become; then the statement that reads it ends.
         logged_s: statements that take at least this long are logged.
     """
@@ -105,7 +106,7 @@ class SqlSessionActor:
     with this task. A view that is held for too long is released, because it prevents pages from being reused: an idle
     transaction gets a new view with its next statement, and a running statement that reads the old view ends.
 
-    A statement that was sent before the final reply to the last one runs only if that one succeeded.
+    A pipelined statement, sent before the previous one was answered, runs only if the previous one succeeded.
 
     A statement can end early by its deadline, by `cancel`, or because the node stops. If it is waiting for the outcome
     of a proposal then, raft is told to abandon the proposal, and its answer says what is known.
@@ -150,14 +151,14 @@ class SqlSessionActor:
         """The sequence number of the last statement that succeeded."""
         self._rows = 0
         self._sqlstate: str | None = None
-        """What the last final reply said: how many rows, or which error."""
+        """The row count and error code of the last final reply."""
         self._waits: Counter[str] = Counter()
         """How many ms the statement has waited, by the name of the effect; only if slow statements are logged."""
         self._unwanted = 0
         self._client_ms = 0
         self._limit_ms = inf
         self._is_interrupted = False
-        """Whether the running statement must end. One effect fails then; those that clean up after it do not."""
+        """Whether the running statement must end. If so, one effect fails; the clean-up effects after it still run."""
         self._stop_waiting: Callable[[], None] | None = None
         """Ends the wait of the current effect."""
         self._started = 0.0
@@ -199,7 +200,7 @@ class SqlSessionActor:
         return self._session.transaction_status is not TransactionStatus.IDLE
 
     def drain(self) -> None:
-        """End the session once it runs no statement and has no open transaction. Refuse waiting statements then."""
+        """End the session once it runs no statement and has no open transaction. Waiting statements are refused."""
         self._draining = True
         if self._is_drained:
             self._refuse_waiting()
@@ -358,7 +359,7 @@ class SqlSessionActor:
 
     @property
     def _deadline(self) -> float:
-        """When the statement must end, as its client, its session and the node say."""
+        """The statement's deadline, given the limits of its client, its session and the node."""
         return self._started + min(self._client_ms, self._limit_ms) / 1000
 
     def _set_deadline(self) -> None:
@@ -395,7 +396,7 @@ class SqlSessionActor:
         return QueryCanceledError(f"canceling statement due to statement timeout: not done {waited}")
 
     async def _perform(self, effect: SessionEffect | Pause) -> Answer:
-        """Carry out an effect. The usual ones need no cancel scope, which would take as long as they do."""
+        """Carry out an effect. The common effects avoid a cancel scope, which would double their cost."""
         self._current = effect
         if self._seat is not None and not isinstance(effect, Pause):
             self._turns.leave(self._seat)

@@ -67,7 +67,7 @@ class StateAccess:
         all_read: Callable[[int], bool],
         alarms: Alarms,
     ) -> None:
-        """`all_read` says whether all members read this format of the log (`base.versions`)."""
+        """`all_read` says whether all members can read a given log format (`base.versions`)."""
         self._raft = raft
         self._newest = newest
         self._state_machine = state_machine
@@ -128,7 +128,7 @@ class StateAccess:
         while True:
             reply: Reply[ClaimResponse] = Reply()
             self._ask_raft(ClaimAsk(request, reply))
-            with trio.move_on_after(CLAIM_REPEATED_S):  # Between nodes a question or its answer can be lost.
+            with trio.move_on_after(CLAIM_REPEATED_S):  # A request or its response can be lost between nodes.
                 return await reply.wait()
 
     def claimant(self) -> ProposalId:
@@ -136,7 +136,7 @@ class StateAccess:
         return self._proposal_ids.next()
 
     def give_back(self, claimant: ProposalId) -> None:
-        """Give back all rows that a transaction has claimed, and stop waiting for others."""
+        """Release all rows that a transaction has claimed, and cancel its waiting claim."""
         self._raft.post(ClaimAsk(ClaimRequest(claimant, ()), None), leave=RAFT_RESERVED)
 
     async def propose(

@@ -118,7 +118,7 @@ class StateMachineActor:
                         reply.answer(outcome)
 
     async def _apply_slice(self, entries: tuple[Entry, ...]) -> list[Outcome | None]:
-        """Apply entries. Large ones pause, so that other tasks can run, with the state before this slice.
+        """Apply entries. Large entries pause so that other tasks can run; these see the state from before the slice.
 
         No message is handled during a pause. An exception here stops the node: errors that an entry causes on every
         node are outcomes, so this one comes from the node itself.

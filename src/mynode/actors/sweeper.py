@@ -32,9 +32,9 @@ class SweeperActor:
     """Looks for schemas of temporary tables that no session uses: when a session leaves one, and once a minute.
 
     The name of such a schema contains the id of its session's node. This node drops the schemas with its own id that
-    none of its sessions has. After a crash, these are all that it finds. It also drops those of former members.
+    none of its sessions uses, which after a crash means all of them. It also drops the schemas of former members.
 
-    Schemas are dropped by SQL, like those of clients. What fails is tried again a minute later.
+    Schemas are dropped with ordinary SQL. A failed attempt is repeated a minute later.
     """
 
     def __init__(
@@ -57,7 +57,7 @@ class SweeperActor:
         standings.left_temporary = self._wake
 
     async def run(self) -> None:
-        """Run until this is cancelled."""
+        """Run the actor until it is cancelled."""
         while True:
             self._woken = trio.Event()
             for database, schema in list(temporary_schemas(self._newest_view())):

@@ -64,7 +64,7 @@ class TimekeeperActor:
 
 
 def _duration(milliseconds: int) -> str:
-    """The duration for people: `3 s`, `12 min`, `1 h 2 min`."""
+    """A readable duration: `3 s`, `12 min`, `1 h 2 min`."""
     seconds = round(milliseconds / 1000)
     if seconds < 120:
         return f"{seconds} s"

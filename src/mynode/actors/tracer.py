@@ -6,8 +6,8 @@ are lower. So raft finds traced entries with one comparison each, and usually fi
     4f1c…  <  ff     not traced
     ff83…  >= ff     traced
 
-A node that is asked answers with what it knows by then. Followers apply an entry shortly after the client has its
-reply, so the asking node repeats its question until all have applied it, within `COLLECT_TIMEOUT_S`.
+A node answers with the notes that it has so far. Followers apply an entry shortly after the client has its reply, so
+the asking node repeats its question until all have applied it, within `COLLECT_TIMEOUT_S`.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class Tracer:
     # --- called by raft and state_machine ----------------------------------------------------------------------------
 
     def appended(self, entries: Iterable[Entry], persist: int) -> None:
-        """These entries are in the log. They are durable once the persist with this number is."""
+        """Note that these entries are in the log. They become durable with the persist of this number."""
         for entry in entries:
             if entry.proposal_id >= TRACED:
                 self._note(entry.proposal_id, self._node_id, Point.APPENDED, self._now_us())
@@ -70,7 +70,7 @@ class Tracer:
             self._note(self._unsynced.popleft()[1], self._node_id, Point.SYNCED, self._now_us())
 
     def reached(self, point: Point, entries: Iterable[Entry]) -> None:
-        """These entries have reached a point after the log."""
+        """Note that these entries have reached a later point: committed or applied."""
         for entry in entries:
             if entry.proposal_id >= TRACED:
                 self._note(entry.proposal_id, self._node_id, point, self._now_us())

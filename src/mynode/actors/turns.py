@@ -61,12 +61,12 @@ class LoopWatch(trio.abc.Instrument):
         self._looked_s = perf_counter()
 
     def after_io_wait(self, timeout: float) -> None:
-        """Called by Trio each time."""
+        """Called by Trio after each wait for I/O."""
         self._measures.wakes += 1
         self._looked_s = perf_counter()
 
     def is_busy(self) -> bool:
-        """Whether that was more than `BUSY_S` ago."""
+        """Whether the network was last served more than `BUSY_S` ago."""
         return perf_counter() - self._looked_s > BUSY_S
 
 
@@ -113,8 +113,8 @@ class Turns:
         memory: measures the process; None if that is not possible, and then there is no limit.
         is_busy: whether new statements must wait for a turn.
 
-    Invariants: while any statement waits, another one has the turn. `_away` holds the seats with much memory that wait
-    for something else than a turn.
+    Invariants: while any statement waits, another one has the turn. `_away` holds the seats that use a lot of memory
+    and wait for something other than a turn.
     """
 
     def __init__(
@@ -168,7 +168,7 @@ class Turns:
                 return
 
     def leave(self, seat: Seat) -> None:
-        """The statement has ended, or begins to wait for something else than a turn."""
+        """The statement has ended, or begins to wait for something other than a turn."""
         if self._ending is seat:
             self._ending = None
         if seat.grown_bytes > SMALL_BYTES:

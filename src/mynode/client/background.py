@@ -53,7 +53,7 @@ class _Call(Generic[T]):
 
 
 class BackgroundSession:
-    """One client with one session, and the thread in which its Trio loop runs until `close`.
+    """One client with one session, and the thread that runs its Trio loop until `close`.
 
     Any thread may call; concurrent calls run one after another. The thread is not a daemon, so that an embedded node
     can stop cleanly; it is told to stop when the main thread ends.
@@ -94,18 +94,18 @@ class BackgroundSession:
 
     @property
     def transaction_status(self) -> TransactionStatus:
-        """As `Session.transaction_status`."""
+        """See `Session.transaction_status`."""
         return TransactionStatus.IDLE if self._session is None else self._session.transaction_status
 
     def execute(self, sql: str, parameters: Sequence[object], *, begins: bool = False) -> Result:
-        """As `Session.execute`. With `begins`, first begin a transaction if none is open.
+        """Like `Session.execute`. With `begins`, first begin a transaction if none is open.
 
         Ctrl-C cancels the statement and raises `KeyboardInterrupt`.
         """
         return self._call(partial(_execute, checked(sql, parameters), begins=begins))
 
     def execute_many(self, sql: str, rows: Iterable[Sequence[object]], *, begins: bool = False) -> Result:
-        """As `Session.execute_many`; `begins` as for `execute`. The caller's thread iterates over `rows`."""
+        """Like `Session.execute_many`; `begins` as for `execute`. The caller's thread iterates over `rows`."""
         repetition = Repetition(sql, rows)
         while (call := repetition.next_call()) is not None:
             with repetition.naming_rows():
@@ -113,7 +113,7 @@ class BackgroundSession:
         return repetition.result
 
     def commit(self) -> None:
-        """As `Session.commit`, if a transaction is open."""
+        """Like `Session.commit`, if a transaction is open."""
 
         async def work(session: Session) -> None:
             if session.transaction_status is not TransactionStatus.IDLE:
@@ -122,7 +122,7 @@ class BackgroundSession:
         self._call(work)
 
     def rollback(self) -> None:
-        """As `Session.rollback`, if a transaction is open."""
+        """Like `Session.rollback`, if a transaction is open."""
 
         async def work(session: Session) -> None:
             if session.transaction_status is not TransactionStatus.IDLE:

@@ -71,7 +71,7 @@ class Client:
 
     @property
     def known_addresses(self) -> tuple[str, ...]:
-        """The configured nodes, and other members that the cluster has named."""
+        """The configured nodes, and the other members that the cluster has announced."""
         return tuple(node.transport.address for node in self._nodes.nodes)
 
     async def execute(
@@ -211,7 +211,7 @@ class Client:
         *,
         timeout: float = STATUS_TIMEOUT_S,  # noqa: ASYNC109
     ) -> list[StatusReport]:
-        """The status of every configured node, or the error that prevented it, in the order of `addresses`."""
+        """The status or error of every configured node, in the order of `addresses`."""
         self._nodes.owner.check("client")
         reports: dict[int, StatusReport] = {}
 
@@ -269,7 +269,7 @@ def open_client(
 
     Args:
         random: for pauses and session ids. Only a simulation passes its own: ids must never repeat.
-        make_transport: creates transports to other members that the cluster names; None uses only `transports`.
+        make_transport: creates transports to other members that the cluster announces; None uses only `transports`.
     """
     return without_group(_open_client(transports, options or ClientOptions(), random or SystemRandom(), make_transport))
 

@@ -27,7 +27,7 @@ from mynode.session.api import (
 FRAME_BYTES: Final = MAX_APPEND_BYTES
 """A frame is sent once it holds about this many bytes of requests."""
 REPLIES_AT_ONCE: Final = 32
-"""After this many replies, their sessions send their next statements, so that the node works while the client does."""
+"""After this many replies, let their sessions send the next statements, so that node and client work in parallel."""
 CLOSE_TIMEOUT_S: Final = 1.0
 
 invariant(FRAME_BYTES + MAX_TRANSACTION_BYTES < MAX_REQUEST_FRAME_BYTES, "a frame and one more request fit")
@@ -110,7 +110,7 @@ class Link:
     Invariants:
     - A session has at most one attempt here, and only replies with its sequence number reach it.
     - A session repeats a sequence number here only after the final reply to it, and replies of a broken stream are
-      never read. So a reply to an earlier attempt cannot be mistaken for one to a later attempt.
+      never read. So a reply to an earlier attempt cannot be mistaken for a reply to a later one.
     - Each attempt ends exactly once: by its final reply, by the link's failure, or abandoned by its session.
     - The queues are bounded: one attempt per session, and `MAX_SESSIONS` requests to cancel or close.
     """
@@ -143,7 +143,7 @@ class Link:
 
     @property
     def is_open(self) -> bool:
-        """Whether the link has not failed."""
+        """Whether the link still works."""
         return self._failure is None
 
     def submit(self, request: StatementRequest, size: int) -> Attempt:
@@ -174,7 +174,7 @@ class Link:
             del self._unsent[session_id]
 
     def cancel(self, attempt: Attempt) -> None:
-        """Tell the node to cancel the statement, whose answer still comes."""
+        """Tell the node to cancel the statement. The node still answers it."""
         self._control(CancelRequest(attempt.request.session_id, attempt.request.sequence))
 
     def close_session(self, session_id: SessionId) -> None:
@@ -212,8 +212,8 @@ class Link:
             invariant(attempt.request.session_id == session_id, "an attempt is stored under its session's id")
             invariant(not attempt.is_answered, "answered attempts are removed")
             invariant(attempt.is_sent != (session_id in self._unsent), "an attempt is either sent or waiting")
-        invariant(self._unsent.keys() <= self._attempts.keys(), "waiting attempts are attempts")
-        invariant(len(self._controls) <= MAX_SESSIONS, "controls are bounded")
+        invariant(self._unsent.keys() <= self._attempts.keys(), "every waiting attempt is registered")
+        invariant(len(self._controls) <= MAX_SESSIONS, "the queue of control requests is bounded")
 
     def _control(self, request: CancelRequest | CloseRequest) -> None:
         if self._failure is None and len(self._controls) < MAX_SESSIONS:
@@ -258,8 +258,8 @@ class Link:
             self._frames_heard += 1
             for number, reply in enumerate(replies):
                 if number and not number % REPLIES_AT_ONCE:
-                    await trio.lowlevel.checkpoint()  # for their sessions
-                    await trio.lowlevel.checkpoint()  # for `_send_frames`
+                    await trio.lowlevel.checkpoint()  # let the sessions run
+                    await trio.lowlevel.checkpoint()  # let `_send_frames` run
                 if isinstance(reply, KnownMembers):
                     self._on_members(reply)
                     continue

@@ -23,7 +23,7 @@ MakeTransport: TypeAlias = Callable[[str], Transport]
 """Creates the transport to the node at `host:port`; raises `ConfigError` for an invalid address."""
 
 SUSPECT_S: Final = 2.0
-"""How long, after a node failed, the other nodes are preferred."""
+"""How long a node is avoided after it has failed."""
 
 
 class _Opening:
@@ -42,10 +42,10 @@ class _Opening:
 
 
 class Node:
-    """A node as the client sees it: its transport, the link that all sessions share, and whether it failed lately.
+    """A node as the client sees it: its transport, the link that all sessions share, and whether it failed recently.
 
     Attributes:
-        is_configured: the client was given this address; otherwise the cluster named it.
+        is_configured: the client was given this address; otherwise the cluster announced it.
         is_usable: statements may be sent there, because it is configured or was reached before.
     """
 
@@ -121,7 +121,7 @@ class Node:
             self._shared.close_session(session_id)
 
     async def report(self, timeout: float) -> StatusReport:  # noqa: ASYNC109
-        """The node's status, or the error that prevented it within `timeout` seconds."""
+        """The node's status, or the error if it cannot be fetched within `timeout` seconds."""
         address = self.transport.address
         try:
             with trio.fail_after(timeout):
@@ -178,12 +178,12 @@ async def _opened(opening: _Opening) -> Link:
 
 
 class NodeSet:
-    """All nodes of a client: the configured ones, and other members that the cluster names.
+    """All nodes of a client: the configured ones, and other members that the cluster announces.
 
-    The addresses that the cluster names may not work from here; containers, for example, often have names that only
-    other containers know. So no statement waits for a node that was never reached. Such a node is tried in the
-    background: at once if sessions are spread over all nodes, otherwise when another node fails. Once reached, it is
-    used like a configured one.
+    Announced addresses may not work from here; containers, for example, often have names that only other containers
+    know. So no statement waits for a node that was never reached. Such a node is tried in the background: at once if
+    sessions are spread over all nodes, otherwise when another node fails. Once reached, it is used like a configured
+    one.
 
     Args:
         make_transport: creates transports to members that are not configured; None ignores these members.
@@ -266,7 +266,7 @@ class NodeSet:
         )
 
     def _learn(self, members: KnownMembers) -> None:
-        """Add the members that a node names, and drop those that have left the cluster. Ignore outdated news."""
+        """Add the members that a node announces, and drop those that have left the cluster. Ignore outdated news."""
         if self._make_transport is None or members.index < self._members_index or self.is_closed:
             return
         self._members_index = members.index
@@ -307,13 +307,13 @@ class NodeSet:
         return [node for node in self.nodes if node.is_usable]
 
     def choose(self, start: int, tried: Collection[int]) -> Node | None:
-        """The next usable node to try, in a circle from index `start`; None if all of them are in `tried`.
+        """The next usable node to try, going round from index `start`; None if all of them are in `tried`.
 
-        Nodes that failed lately come last. For example, of nodes 0 to 4, node 2 failed lately: from 1 on, the order is
-        1, 3, 4, 0, 2.
+        Nodes that failed recently come last. For example, if node 2 of nodes 0 to 4 has failed and `start` is 1, the
+        order is 1, 3, 4, 0, 2.
         """
         nodes = self.nodes
-        if start >= len(nodes) or nodes[start].index != start:  # nodes in front of it have left the cluster
+        if start >= len(nodes) or nodes[start].index != start:  # earlier nodes have left the cluster
             start = next((offset for offset, node in enumerate(nodes) if node.index >= start), 0)
         first_suspect: Node | None = None
         for step in range(len(nodes)):

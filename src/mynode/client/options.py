@@ -21,14 +21,14 @@ DEFAULT_MAX_SESSIONS: Final = 256
 class ClientOptions:
     """Options of `mynode.client.client.open_client`.
 
-    - `timeout`: for a statement, including all attempts, if the call gives none.
+    - `timeout`: the default time limit of a statement, including all attempts.
     - `spread`: see `Spread`.
     - `max_sessions`: how many statements can run at once; others wait.
     - `max_streams`: how many results `Client.stream` can fetch at once, each over its own connection; others wait.
     - `connect_timeout`: for one attempt to connect to one node.
     - `probe_after`: a node that owes an answer but sends nothing for this long is asked for its status;
     - `probe_timeout`: if that takes longer than this, the node counts as dead.
-    - `database`: in which sessions begin.
+    - `database`: the database in which sessions begin.
     """
 
     timeout: float = DEFAULT_STATEMENT_TIMEOUT_S

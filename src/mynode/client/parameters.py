@@ -28,7 +28,7 @@ from mynode.values.numeric import as_numeric
 from mynode.values.packing import EXTENSION_TYPES
 
 _BYTES_PER_VALUE: Final = 18
-"""The most that a value takes, except for texts, bytes and NUMERIC."""
+"""The maximum size of a value, except for text, bytes and NUMERIC."""
 _ONLY_TEXT: Final = frozenset({str})
 _VALUE_TYPES: Final = frozenset((type(None), bool, int, float, str, bytes, *EXTENSION_TYPES)) - {time}
 """The types whose instances are SQL values. A time can have a time zone, which must be converted."""
@@ -67,7 +67,7 @@ def checked_row(parameters: Iterable[object]) -> tuple[Row, int]:
         parameters = _in_order(parameters)
     if len(parameters) > MAX_PARAMETERS:
         raise ProgramLimitExceededError(f"{len(parameters)} parameters were given, but the limit is {MAX_PARAMETERS}")
-    if parameters and _ONLY_TEXT.issuperset(map(type, parameters)):  # as in files; this takes a third of the time
+    if parameters and _ONLY_TEXT.issuperset(map(type, parameters)):  # rows from files: this takes a third of the time
         texts = tuple(map(str, parameters))
         if all(map(str.isascii, texts)) and (size := sum(map(len, texts))) <= MAX_TRANSACTION_BYTES:
             return texts, size

@@ -153,7 +153,7 @@ def _(parameter: time) -> Value:
     if offset is not None:
         return with_offset(parameter, offset)
     if parameter.tzinfo is not None:
-        raise ValueError("the time zone has no offset without a date")
+        raise ValueError("the time zone's offset cannot be determined without a date")
     return time(parameter.hour, parameter.minute, parameter.second, parameter.microsecond)
 
 

@@ -36,7 +36,7 @@ from mynode.base.errors import (
 FIRST_BACKOFF_S: Final = 0.02
 MAX_BACKOFF_S: Final = 0.5
 MAX_SILENT_NODES: Final = 2
-"""After this many nodes stopped answering during a statement, it is given up."""
+"""The client gives up on a statement once this many nodes have stopped answering while they ran it."""
 SILENT_HINT: Final = (
     "It may be the cause, so it is not sent to further nodes. Check `mynode status` before you run it again."
 )
@@ -51,7 +51,7 @@ class RetryState:
 
     Attributes:
         is_cancelled: the caller cancelled the statement, so no further attempt may begin.
-        is_unresolved: an attempt may have been executed, and its outcome is not known. Stays set once it is.
+        is_unresolved: an attempt may have been executed, and its outcome is not known. Never reset.
     """
 
     def __init__(self) -> None:
@@ -96,7 +96,7 @@ class RetryState:
 
         Args:
             is_waiting: an attempt was sent and is not answered.
-            is_closed: the reason is that the client was closed; otherwise the time is over.
+            is_closed: the reason is that the client was closed; otherwise time ran out.
         """
         self.is_unresolved |= is_waiting
         if is_closed:

@@ -27,7 +27,7 @@ class RowStream:
         return self
 
     async def __anext__(self) -> list[Row]:
-        """The next batch. Raises the statement's error, without a retry, because rows were already handed out."""
+        """The next batch. Raises the statement's error, without a retry, because rows were already returned."""
         while not self.tag:
             reply = self._reply or await self._statement.next_reply()
             self._reply = None

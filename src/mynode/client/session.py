@@ -7,8 +7,8 @@ of it is proposed to the cluster before COMMIT. Therefore:
   is lost, that is, rolled back: no later statement names it, so no node continues it.
 - A COMMIT that was sent but not answered may have been proposed, and then it may still be applied much later. So the
   session asks other nodes, by the COMMIT's session and sequence number. The question itself appends an entry with that
-  number that writes nothing and means "rolled back" (`mynode.session.explicit`). Of all entries with one number the
-  first in the log decides, so the answer is final. A COMMIT that was never sent is certainly rolled back.
+  number that writes nothing and means "rolled back" (`mynode.session.explicit`). If several entries have the same
+  number, the first in the log wins, so the answer is final. A COMMIT that was never sent is certainly rolled back.
 
 `mynode.client.standing` has the whole state machine, as a table.
 
@@ -71,8 +71,8 @@ class Session:
     - Every statement gets a new sequence number, even if it fails.
     - The session's state changes only together with what the caller learns: by an answer that the caller gets or, if
       there is no answer, as the table in `standing` says.
-    - While a node has an open transaction, `_node` and `_link` lead there, and `_transaction` is the sequence number of
-      the statement that began it. Otherwise they are None, None and 0.
+    - While a node has an open transaction, `_node` and `_link` refer to that node, and `_transaction` is the sequence
+      number of the statement that began it. Otherwise they are None, None and 0.
     """
 
     def __init__(self, nodes: NodeSet, placement: Placement, random: Random) -> None:
@@ -95,7 +95,7 @@ class Session:
         self._timeout_ms: int | None = None
         """The session's `statement_timeout`; None if it has set none, 0 for no limit."""
         self._timeout_outside_ms: int | None = None
-        """The same before the open transaction began. A rollback restores it."""
+        """Its value before the open transaction began, which a rollback restores."""
 
     @property
     def transaction_status(self) -> TransactionStatus:
@@ -140,8 +140,9 @@ class Session:
     async def execute_many(self, sql: str, rows: Iterable[Sequence[object]]) -> Result:
         """Run an INSERT, UPDATE or DELETE for each row of parameters, in order, up to the first that fails.
 
-        This equals one call of `execute` per row, but takes only a few requests; the timeout applies to each request.
-        The result has all returned rows and the total of `rows_affected`. An error names its row of parameters.
+        This is equivalent to one call of `execute` per row, but takes only a few requests; the timeout applies to each
+        request. The result has all returned rows and the total of `rows_affected`. An error names its row of
+        parameters.
         """
         repetition = Repetition(sql, rows)
         while (call := repetition.next_call()) is not None:
@@ -221,7 +222,9 @@ class Session:
         return await self.execute("ROLLBACK")
 
     def abandon(self) -> None:
-        """Roll back an open transaction without waiting, by closing the session on its node; it stays usable here."""
+        """Roll back an open transaction without waiting, by closing the session on its node. This object stays
+        usable.
+        """
         if self._standing is not Standing.IDLE:
             self._let_go(Standing.IDLE, self._node)
 
@@ -248,7 +251,9 @@ class Session:
 
     @trio.lowlevel.enable_ki_protection
     def _let_go(self, standing: Standing, node: Node | None) -> None:
-        """Continue as `standing`, without an answer. `node` may still have a transaction of the session: close it."""
+        """Enter the state `standing` without an answer. Close the session on `node`, which may still have its
+        transaction.
+        """
         if node is not None:
             self._nodes.close_session(node.index, self.id)
         self._standing = standing
@@ -259,7 +264,9 @@ class Session:
     # --- results and errors for the caller ----------------------------------------------------------------------------
 
     async def _result_after(self, error: MyNodeError | trio.TooSlowError, statement: Statement, sql: str) -> Result:
-        """After an attempt ended with `error`, return the result if it is known, or raise what is known."""
+        """After an attempt ended with `error`, return the result if it is known; otherwise raise the most precise
+        error.
+        """
         is_unknown = isinstance(error, OutcomeUnknownError)
         if self._node is not None and isinstance(error, ConnectionFailedError | NoQuorumError | ShuttingDownError):
             self._node.suspect()  # The next transaction should begin elsewhere.

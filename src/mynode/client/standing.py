@@ -45,7 +45,7 @@ class Standing(Enum):
     OPEN = auto()
     """The node behind the session's link has an open transaction."""
     FAILED = auto()
-    """The same, but one of its statements failed."""
+    """Like OPEN, but a statement of the transaction has failed."""
     LOST = auto()
     """The transaction was rolled back, and the caller has not ended it yet by COMMIT or ROLLBACK. Until then,
     statements are answered without asking a node."""

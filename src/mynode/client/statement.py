@@ -1,4 +1,4 @@
-"""Runs one statement: sends it to a node, and to others if need be, until it is answered or its time is over."""
+"""Runs one statement: sends it to a node, and to others if need be, until it is answered or time runs out."""
 
 from __future__ import annotations
 
@@ -33,11 +33,12 @@ from mynode.session.api import ColumnInfo, Row, StatementReply, StatementRequest
 T = TypeVar("T")
 
 ANSWER_MARGIN_S: Final = 0.25
-"""The node's time limit is shorter than the client's by this much, or by a tenth if that is less. So the node's error,
-which says more, arrives before the client gives up."""
+"""The node's time limit is shorter than the client's by this much, or by a tenth if that is less. So the node's more
+informative error arrives before the client gives up.
+"""
 
 _LONGEST_S: Final = 1e9
-"""The limit that a node is given for a statement without one."""
+"""The time limit sent to the node for a statement that has none."""
 
 _NODE_IS_BAD: Final = (ConnectionFailedError, ShuttingDownError, NoQuorumError, DiskFullError)
 
@@ -72,7 +73,7 @@ class Limit(Frozen):
 
 
 class Origin(Frozen):
-    """The session that a statement belongs to, as of now.
+    """A snapshot of the session that a statement belongs to.
 
     Attributes:
         transaction: the sequence number of the statement that began the open transaction; 0 if none is open.
@@ -131,7 +132,7 @@ class Statement:
         self._attempt: Attempt | None = None
         self._is_question = False
         self._changed_columns: Sequence[int] = ()
-        """The indexes of the result's columns whose type is an array."""
+        """The indexes of the result columns whose values `as_python` converts."""
         self.link: Link | None = None
         self.node: Node | None = None
         self.reply: StatementReply | None = None
@@ -182,7 +183,7 @@ class Statement:
             raise QueryCanceledError("the remaining rows did not arrive in time") from None
 
     def cancel(self) -> bool:
-        """Ask the node to cancel the statement, whose answer still comes. False if no node is working on it."""
+        """Ask the node to cancel the statement; it still answers. Returns False if no node is working on it."""
         attempt, link = self._attempt, self.link
         if attempt is None or link is None or not attempt.is_sent or attempt.is_answered:
             return False

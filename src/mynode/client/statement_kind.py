@@ -1,6 +1,6 @@
 """What a statement does to its session's transaction, judged by its first words.
 
-An answer tells the session's state, so only statements without an answer are judged by their text, and speed does not
+An answer reports the session's state, so only statements without an answer are judged by their text, and speed does not
 matter. The text is read with the server's tokenizer, so that a comment cannot hide a COMMIT.
 """
 
@@ -55,7 +55,7 @@ def is_control(sql: str) -> bool:
 
 
 def _first_words(sql: str) -> list[str]:
-    """The first three words at most, in upper case."""
+    """Up to three leading words, in upper case."""
     from mynode.sql.syntax.tokens import tokenize  # a slow import, which few clients need
 
     try:

@@ -8,7 +8,7 @@ from mynode.base.frozen import Frozen
 
 
 class StatusReport(Frozen):
-    """A configured node's status, or the error that prevented it."""
+    """A configured node's status, or the error from asking for it."""
 
     address: str
     status: NodeStatus | None

@@ -33,7 +33,7 @@ class Transport(Protocol):
 
     @property
     def address(self) -> str:
-        """The node's name for people: `host:port`, or `file:DIR` for an embedded node."""
+        """The node's display name: `host:port`, or `file:DIR` for an embedded node."""
         ...
 
     async def connect(self) -> TransportStream:

@@ -81,9 +81,9 @@ def has_quorum(reports: Iterable[Report]) -> bool:
     for leader in statuses:
         if leader["role"] == "leader":
             followers = {
-                one["node_id"]
-                for one in statuses
-                if (one["leader_id"], one["term"]) == (leader["node_id"], leader["term"])
+                status["node_id"]
+                for status in statuses
+                if (status["leader_id"], status["term"]) == (leader["node_id"], leader["term"])
             }
             if 2 * len(followers) > 1 + len(leader["peers"]):
                 return True

@@ -54,7 +54,7 @@ _Reads: TypeAlias = tuple[list[bytes], list[bytes | None], list[bytes]]
 
 
 class TransactionCommand(Frozen):
-    """What one transaction read and wrote. Applying the command validates the reads, then makes all writes or none.
+    """What one transaction read and wrote. Applying the command validates the reads, then performs all writes or none.
 
     Attributes:
         session, sequence: identify the client's statement, so that a retry finds the first outcome.
@@ -91,7 +91,7 @@ class BatchCommand(Frozen):
 
     Attributes:
         view, reads, writes: as in `TransactionCommand`.
-        requests: in the order of their sessions; each session has at most one.
+        requests: sorted by session, at most one per session.
     """
 
     view: Version
@@ -101,11 +101,11 @@ class BatchCommand(Frozen):
 
 
 class RetainCommand(Frozen, tag=3):
-    """Change how much of the past is kept; see `mvcc.retention`.
+    """Change how much history is kept; see `mvcc.retention`.
 
     Attributes:
         session, sequence, floor, result: as in `TransactionCommand`.
-        entries: how many entries back the past is kept from now on.
+        entries: the new length of the history, in log entries.
     """
 
     session: _Session
@@ -131,15 +131,15 @@ class DrawCommand(Frozen, tag=4):
 
 
 class PartCommand(Frozen):
-    """A part of the writes of a transaction that is too large for one entry. Nobody sees them yet.
+    """A part of the writes of a transaction that is too large for one entry. They are not visible yet.
 
-    The `TransactionCommand` that follows names its parts. It makes all writes, or none:
+    The `TransactionCommand` that follows names its parts. It performs all writes, or none:
 
         entry 70    part a = 1, b = 2
         entry 71    part c = 3, d = 4
         entry 74    transaction, reads x, writes e = 5, parts 70 and 71    writes a to e, or conflicts
 
-    If it never comes, the parts are removed with the garbage.
+    If that command never arrives, garbage collection removes the parts.
     """
 
     writes: tuple[Write, ...]
@@ -222,8 +222,8 @@ def decode_command(payload: bytes) -> Command:
     except ValueError as error:
         if _is_newer(payload):
             raise ProgramTooOldError(
-                "another node wrote an entry that this node's program does not know",
-                hint="Install the version of the other nodes here, and start it again.",
+                "another node wrote an entry that this version of MyNode cannot read",
+                hint="Install the version that the other nodes run, and restart this node.",
             ) from None
         raise ProtocolViolationError(f"the command is malformed: {error}") from error
     match flat:
@@ -240,7 +240,7 @@ def decode_command(payload: bytes) -> Command:
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
             return flat
-    raise ProtocolViolationError("the command names no counter, or its requests are not in the order of sessions")
+    raise ProtocolViolationError("the command names no counter, or its requests are not sorted by session")
 
 
 def _is_newer(payload: bytes) -> bool:
@@ -260,7 +260,9 @@ def _read_set(keys: list[bytes], ranges: list[bytes | None], present: list[bytes
 def _writes(flat: list[bytes | None]) -> tuple[Write, ...]:
     keys = _keys(flat)
     if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and all(map(lt, keys, keys[1:]))):
-        raise ProtocolViolationError("the command's keys do not ascend, or belong to the state machine itself")
+        raise ProtocolViolationError(
+            "the command's keys are not in ascending order, or belong to the state machine itself"
+        )
     return tuple(zip(keys, flat[1::2], strict=True))
 
 

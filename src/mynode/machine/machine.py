@@ -66,8 +66,8 @@ class Machine:
 
     These numbers must be the same on all nodes, at all times.
 
-    Invariants (`check_invariants`): everything kept beside the tree is what the tree alone would give; the invariants
-    of the tree hold.
+    Invariants (`check_invariants`): all state outside the tree can be rebuilt from the tree; the invariants of the tree
+    hold.
     """
 
     __slots__ = (
@@ -116,11 +116,11 @@ class Machine:
                 return outcomes
 
     def apply_in_steps(self, entries: Sequence[Entry]) -> Generator[None, None, list[Outcome | None]]:
-        """As `apply`, but with pauses, so that large entries do not hold up the node for long.
+        """Like `apply`, but with pauses, so that large entries do not hold up the node for long.
 
-        During a pause, the newest state is still the one from before: tree and index are adopted together, at the end.
-        Until then, only `view` may be called, and no checkpoint may begin, because the page file does not know yet
-        which pages the new tree replaces.
+        During a pause, readers still see the previous state: tree and index are adopted together, at the end. Until
+        then, only `view` may be called, and no checkpoint may begin, because the page file does not know yet which
+        pages the new tree replaces.
         """
         if not entries:
             return []
@@ -174,8 +174,8 @@ class Machine:
         self._tombstones.check_invariants(tree)
         self._garbage.check_invariants(tree)
         self._history.check_invariants(tree)
-        invariant(self._retention == retention_of(tree, self._default_retention), "the retention follows the tree")
-        invariant(self._history.limit == self._history_limit(), "the history's limit follows the retention")
+        invariant(self._retention == retention_of(tree, self._default_retention), "the retention matches the tree")
+        invariant(self._history.limit == self._history_limit(), "the history's limit matches the retention")
 
     def _history_limit(self) -> int:
         return self._history_records * self._retention.entries // self._default_retention.entries
@@ -183,7 +183,7 @@ class Machine:
     def _decide(self, editor: TreeEditor, entry: Entry) -> Generator[None, None, Outcome]:
         """Apply one command. An invalid command is refused; all nodes have the same bytes, so all of them refuse it.
 
-        A command of a newer version ends the node, as the others may apply it.
+        A command from a newer version stops the node, because other nodes may apply it.
         """
         try:
             command = decode_command(entry.payload)
@@ -244,7 +244,7 @@ class Machine:
     def _validate_and_write(
         self, editor: TreeEditor, version: Version, command: TransactionCommand | BatchCommand
     ) -> Generator[None, None, Conflicted | Refused | None]:
-        """Make the command's writes if its reads are still valid; otherwise return why they are not."""
+        """Perform the command's writes if its reads are still valid; otherwise return the conflict or refusal."""
         if command.view >= version:
             return Refused.of(ProtocolViolationError("the command's view is newer than the command"))
         if command.view < self._retention.watermark(version):
@@ -261,8 +261,11 @@ class Machine:
         return None
 
     def _keep_part(self, editor: TreeEditor, entry: Entry) -> Outcome:
-        """Keep the entry of a `PartCommand` for its transaction. It is garbage from now on, so it stays long enough:
-        once the watermark has passed it, a transaction that was on its way conflicts anyway."""
+        """Store a `PartCommand` until its transaction arrives.
+
+        It is marked as garbage at once. That keeps it long enough: once the watermark has passed it, its transaction
+        would conflict anyway.
+        """
         key = _part_key(entry.index)
         editor.put(key, entry.index, entry.payload)
         self._write(editor, entry.index, ((keyspace.GARBAGE + key, b""),))

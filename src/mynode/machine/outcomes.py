@@ -31,7 +31,7 @@ _SESSIONS_END: Final = keyspace.MACHINE + b"\x03"
 
 
 class Committed(Frozen):
-    """The transaction is committed as `version`. If `replayed`, an earlier attempt at the same command did it."""
+    """The transaction is committed as `version`. If `replayed`, an earlier attempt at the same command committed it."""
 
     version: Version
     result: bytes
@@ -39,14 +39,15 @@ class Committed(Frozen):
 
 
 class Conflicted(Frozen):
-    """A serialization failure. Nothing was written; the statement can run again on a newer view, as the same sequence.
+    """A serialization failure. Nothing was written; the statement can run again on a newer view, with the same sequence
+    number.
 
     `key` was read, or begins a range that was read, and has changed since. It is empty if the view was older than the
     watermark. For a batch, it may also be the `outcome_key` of a session whose request has an outcome already.
 
-    The outcome is final: the same command conflicts again if its entry comes a second time. The change that it met
-    remains visible until its view is older than the watermark, which is a conflict as well. A stored outcome remains
-    until `floor` is older than the horizon, which prevents the command too.
+    The outcome is final: the same command conflicts again if its entry comes a second time. The change that caused the
+    conflict remains visible until the command's view is older than the watermark, which is a conflict as well. A stored
+    outcome remains until `floor` is older than the horizon, which prevents the command too.
     """
 
     key: bytes
@@ -127,7 +128,7 @@ class OutcomeTable:
 
     A client learns the current version with every answer. For a client that knows none, the node that opens its session
     uses its own applied index. So a client can be refused only if it received nothing while `capacity` other sessions
-    committed. As long as nothing has been evicted, the horizon is 0, and every floor will do.
+    committed. As long as nothing has been evicted, the horizon is 0, and any floor will do.
 
     The requests of one batch have the same version; of these, the lowest session counts as the oldest. The horizon may
     then equal the version of sessions that are still in the table. That is harmless, because `floor` matters only for
@@ -157,7 +158,7 @@ class OutcomeTable:
     def store(self, editor: TreeEditor, session: SessionId, sequence: int, version: Version, result: bytes) -> None:
         """Keep the outcome of a request that commits as `version`.
 
-        `version` is newer than all before, or the same as for the previous request of the same batch.
+        `version` is newer than all earlier ones, except that the requests of one batch share a version.
         """
         editor.put(outcome_key(session), version, msgpack.encode([sequence, result]))
         last_used = self._last_used
@@ -175,7 +176,7 @@ class OutcomeTable:
     def check_invariants(self, tree: Tree) -> None:
         """Compare this table with one that is rebuilt from the tree."""
         anew = OutcomeTable(tree, self._capacity)
-        invariant(list(self._last_used.items()) == list(anew._last_used.items()), "the outcome table follows the tree")
-        invariant(self.horizon == anew.horizon, "the horizon follows the tree")
+        invariant(list(self._last_used.items()) == list(anew._last_used.items()), "the outcome table matches the tree")
+        invariant(self.horizon == anew.horizon, "the horizon matches the tree")
         invariant(len(self) <= self._capacity, "the outcome table is bounded")
         invariant(all(self.horizon <= version for version in self._last_used.values()), "the oldest are evicted first")

@@ -1,4 +1,4 @@
-"""What a new cluster takes over from the state of another one, which is gone or stays behind."""
+"""What a restored or recovered cluster inherits from the state of the old cluster."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ GENERATION: Final = 10**12
 
 
 def first_version(old: Version) -> Version:
-    """The version with which the successor of a state of version `old` begins: the next multiple of `GENERATION`.
+    """The new cluster's first version: the next multiple of `GENERATION` after the inherited version `old`.
 
-    The old cluster may have given newer versions than `old` to clients, which then ask for at least these. So no
-    version of the old cluster may mean anything else in the new one.
+    Clients may have seen versions newer than `old` in the old cluster, and will ask for at least those. So the new
+    cluster must not reuse any version number of the old one.
     """
     return (old // GENERATION + 1) * GENERATION
 
@@ -31,8 +31,8 @@ def inherited(records: Iterable[tuple[bytes, Record]], version: Version) -> Iter
     Args:
         records: the old cluster's records, tombstones included, in key order.
 
-    The past does not come along: there are no tombstones, no history and no outcomes of statements. Both horizons say
-    so. If a client of the old cluster repeats a statement, it learns that the outcome is unknown.
+    The past is not inherited: there are no tombstones, no history and no outcomes of statements. Both horizons reflect
+    this. If a client of the old cluster repeats a statement, it learns that the outcome is unknown.
     """
     begins_at = version.to_bytes(8, "big")
     horizons = iter(((OUTCOMES_HORIZON, begins_at), (HISTORY_HORIZON, begins_at)))

@@ -126,7 +126,7 @@ def _join_closest(ranges: list[KeyRange]) -> list[KeyRange]:
     """
     gaps = range(1, len(ranges))
     starts = [int.from_bytes(low[:_COMPARED_BYTES].ljust(_COMPARED_BYTES, b"\0")) for low, _ in ranges]
-    different_bits = [0, *((one ^ next_one).bit_length() for one, next_one in pairwise(starts))]
+    different_bits = [0, *((start ^ following).bit_length() for start, following in pairwise(starts))]
     closed = set(sorted(gaps, key=different_bits.__getitem__)[: (len(ranges) + 1) // 2])
     joined = ranges[:1]
     for gap in gaps:

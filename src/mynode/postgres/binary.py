@@ -266,17 +266,17 @@ def decode_array(decode: Callable[[bytes], Value]) -> Callable[[bytes], Value]:
             count, _, _ = _ARRAY_HEAD.unpack_from(data)
             if not 0 <= count <= MAX_DIMENSIONS:
                 raise InvalidBinaryRepresentationError(f"invalid number of dimensions: {count}")
-            place = _ARRAY_HEAD.size + count * _DIMENSION.size
-            sizes = [_DIMENSION.unpack_from(data, at)[0] for at in range(_ARRAY_HEAD.size, place, _DIMENSION.size)]
+            offset = _ARRAY_HEAD.size + count * _DIMENSION.size
+            sizes = [_DIMENSION.unpack_from(data, at)[0] for at in range(_ARRAY_HEAD.size, offset, _DIMENSION.size)]
             found: list[Any] = []
-            while place < len(data):
-                (length,) = _INT32.unpack_from(data, place)
-                place += _INT32.size
-                found.append(None if length == _NULL_LENGTH else decode(data[place : place + length]))
-                place += max(length, 0)
+            while offset < len(data):
+                (length,) = _INT32.unpack_from(data, offset)
+                offset += _INT32.size
+                found.append(None if length == _NULL_LENGTH else decode(data[offset : offset + length]))
+                offset += max(length, 0)
         except error:
             raise InvalidBinaryRepresentationError("insufficient data left in message") from None
-        return _shaped(found, sizes) if place == len(data) else _wrong_size()
+        return _shaped(found, sizes) if offset == len(data) else _wrong_size()
 
     return decode_all
 

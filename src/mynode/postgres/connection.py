@@ -281,8 +281,8 @@ class PostgresConnection:
             inferred = [oid_of(name) for name in reply.parameter_types or ()]
             declared = statement.declared
             oids = [
-                declared[place] if place < len(declared) and declared[place] else oid
-                for place, oid in enumerate(inferred)
+                declared[index] if index < len(declared) and declared[index] else oid
+                for index, oid in enumerate(inferred)
             ]
             statement.used = len(oids)
             statement.description = (*oids, *declared[len(oids) :]), tuple(reply.columns or ())
@@ -310,8 +310,8 @@ class PostgresConnection:
         def read() -> Row:
             return tuple(
                 [
-                    parameter(data, oids[place] if place < len(oids) else 0, is_binary=bool(formats[place]))
-                    for place, data in enumerate(given)
+                    parameter(data, oids[index] if index < len(oids) else 0, is_binary=bool(formats[index]))
+                    for index, data in enumerate(given)
                 ]
             )
 

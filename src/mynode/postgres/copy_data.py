@@ -191,8 +191,8 @@ class TextReader:
         delimiter, quote, null = self._options.delimiter, self._options.quote, self._options.null
         if quote not in row:
             return [
-                None if field == null and place not in self._not_null else field
-                for place, field in enumerate(row.split(delimiter))
+                None if field == null and index not in self._not_null else field
+                for index, field in enumerate(row.split(delimiter))
             ]
         fields: list[str | None] = []
         at = 0
@@ -203,8 +203,8 @@ class TextReader:
                 text += plain if quoted is None else self._escaped.sub(r"\1", quoted)
                 is_quoted |= quoted is not None
                 at = found.end()
-            place = len(fields)
-            may_be_null = place in self._quoted_null if is_quoted else place not in self._not_null
+            index = len(fields)
+            may_be_null = index in self._quoted_null if is_quoted else index not in self._not_null
             fields.append(None if text == null and may_be_null else text)
             if at >= len(row):
                 return fields
@@ -394,18 +394,18 @@ class CopyWriter:
             parts = [_LENGTH.pack(-1) if value is None else _LENGTH.pack(len(value)) + value for value in values]
             return _COUNT.pack(len(values)) + b"".join(parts)
         written = self._in_csv if self._options.format is ast.CopyFormat.CSV else self._in_text
-        return self._delimiter.join([written(place, value) for place, value in enumerate(values)]) + b"\n"
+        return self._delimiter.join([written(index, value) for index, value in enumerate(values)]) + b"\n"
 
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:
             return self._null
         return self._special.sub(_escaped, value) if self._special.search(value) else value
 
-    def _in_csv(self, place: int, value: bytes | None) -> bytes:
+    def _in_csv(self, index: int, value: bytes | None) -> bytes:
         if value is None:
             return self._null
         if (
-            place not in self._always_quoted
+            index not in self._always_quoted
             and value != self._null
             and not self._special.search(value)
             and not (self._is_alone and value == b"\\.")

@@ -46,12 +46,12 @@ class StatementRequest(Frozen):
             outcome comes from the replicated outcome table.
         timeout_ms: counts from the arrival at the node.
         floor: the newest version that the client has seen. The statement sees at least this version.
-        transaction: the transaction in which the client believes to be: the sequence number of the statement that began
-            it, or 0 for none. `session.standing` makes this true first. None: the node knows, because this client takes
+        transaction: the transaction that the client believes it is in: the sequence number of the statement that began
+            it, or 0 for none. `session.standing` adapts the session to it. None: not needed, as this client reads
             every reply.
         state: settings and prepared statements (`session.state`), for a node that may not know them; None if it does.
         more: more rows of parameters, for which the statement runs, too (`session.repeated`). The node can stop before
-            the last one; `Completion.runs` tells for how many rows it ran.
+            the last one; `Completion.runs` says how many rows it ran.
         declared: if given, the statement is only described. These are the names of its first parameters' types, or None
             where the statement decides. The reply has the columns of the result, and the types of all parameters.
         portal: asks for a portion of the rows. It is ignored unless the statement is a query in an open transaction.
@@ -124,7 +124,7 @@ class ErrorInfo(Frozen):
 
     @classmethod
     def of(cls, error: MyNodeError, *, retryable: bool | None = None) -> ErrorInfo:
-        """The error for a client. `retryable` None means the default of the error's class."""
+        """Describe `error` for a client. If `retryable` is None, the error's class decides."""
         if retryable is None:
             retryable = error.retryable
         return cls(error.sqlstate, error.message, error.position, error.hint, error.detail, retryable, error.subject)

@@ -29,7 +29,7 @@ def view_as_of(view: ReadView, when: ast.IntegerLiteral | ast.StringLiteral, now
 
     Raises:
         InvalidParameterValueError: `when` is in the future, or is not a time.
-        SnapshotTooOldError: the history does not go back so far.
+        SnapshotTooOldError: the history does not go back that far.
     """
     version = when.value if isinstance(when, ast.IntegerLiteral) else _version_at(view, when, now)
     if version > view.version:
@@ -44,7 +44,7 @@ def view_as_of(view: ReadView, when: ast.IntegerLiteral | ast.StringLiteral, now
 def view_again(transaction: Transaction) -> Steps[ReadView]:
     """A view for a transaction that has released its own. Raises `SnapshotTooOldError`.
 
-    If nothing that the transaction has read has changed, it is the newest view, as if the transaction had only begun
+    If nothing that the transaction has read has changed, this is the newest view, as if the transaction had only begun
     now. Otherwise the old version is reconstructed from the history.
     """
     version, reads = transaction.version, transaction.reads

@@ -4,15 +4,15 @@ Why they are strictly serializable:
 
 - **Reads** open a fresh view (read index) and return its rows. They propose nothing, and cannot conflict.
 - **Writes** run on the newest local view, without a round trip. Then they propose their reads and writes as one entry.
-  When the entry is applied, it is validated that nothing the statement read has changed. This proves that the view was
-  current.
+  When the entry is applied, validation checks that nothing the statement read has changed. This proves that the view
+  was current.
 
       UPDATE t SET a = a + 1 WHERE id = 1
           reads row 1 at version 40, writes a = 6     ─►  entry applied at 42: has row 1 changed since 40?
                                                           no: committed     yes: run it again on version 42
 
   After a conflict, the hot lane on the leader's node runs the statement (`session.lane`). A statement that the lane
-  does not accept runs here again, with priority over others (`GoFirst`). The client does not notice any of this.
+  does not accept runs here again, with precedence over others (`GoFirst`). The client does not notice any of this.
 - **Writes that propose nothing**, because they found no row or failed, ran on a view that is not proved to be current.
   So a fresh view is opened. The result counts only if everything that was read is the same there; otherwise it is a
   conflict.
@@ -172,15 +172,15 @@ class Autocommit:
         return Conflicted(b"")
 
     def _run_first(self, write: Write) -> Steps[Done | Outcome]:
-        """Run the statement while no other statement can change what it has read in the lost attempts."""
+        """Run the statement with precedence, so that nobody can change what its failed attempts have read."""
         head_start = yield from go_first(write.areas)
         return (yield from self._attempt(write, head_start.view, head_start))
 
     def _attempt(self, write: Write, view: ReadView, head_start: HeadStart | None = None) -> Steps[Done | Outcome]:
         """Run the statement on a view.
 
-        If it proposes nothing, and the view turns out to be stale, it runs once more on a fresh view. If this one is
-        stale, too, the result is a conflict.
+        If it proposes nothing, and the view turns out to be stale, it runs once more on a fresh view. If that view is
+        stale too, the result is a conflict.
         """
         request = write.request
         is_fresh = False

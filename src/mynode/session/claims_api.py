@@ -30,11 +30,11 @@ class ClaimVerdict(IntEnum):
 
 
 class ClaimRequest(Frozen):
-    """Claims rows for a transaction. Without keys, it returns all claimed rows, because the transaction has ended.
+    """Claims rows for a transaction. Without keys, it releases all claims, because the transaction has ended.
 
     Attributes:
         claimant: identifies the transaction.
-        keys: those of the rows.
+        keys: the keys of the rows.
         is_shared: whether other transactions can have shared claims on the same rows (FOR SHARE).
     """
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 ENOUGH_ALONE: Final = 8
-"""After this many consecutive statements without company in the lane, the next one runs outside it."""
+"""After this many consecutive statements were alone in the lane, the next one runs outside it."""
 _KINDS: Final = 16
 _LITERAL: Final = re.compile(r"'(?:[^']|'')*'|-?\b\d[\w.]*")
 
@@ -18,7 +18,7 @@ class _Kind:
     """Statements that differ only in their literals.
 
     Attributes:
-        left: how many more of them go to the lane if none has company there.
+        left: how many more of them go to the lane if each is alone there.
         is_unfit: whether the lane has rejected one.
     """
 
@@ -29,11 +29,11 @@ class _Kind:
 class Contention:
     """Sends statements to the lane as long as they would probably lose a conflict outside it.
 
-    After a lost conflict, the next statements of the same kind go to the lane at once. This ends when `ENOUGH_ALONE`
-    consecutive ones had no company there: no statement of another session in the same batch used the same tables. So no
+    After a lost conflict, the next statements of the same kind go to the lane at once. This ends when `ENOUGH_ALONE` of
+    them in a row were alone there: no statement of another session in the same batch used the same tables. So no
     conflicts are lost while a row is hot, and after an accidental conflict, statements soon run outside the lane again.
 
-    Invariant: it remembers at most the `_KINDS` kinds that lost last.
+    Invariant: it remembers at most `_KINDS` kinds, those with the most recent conflicts.
     """
 
     __slots__ = ("_kinds",)

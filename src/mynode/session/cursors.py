@@ -1,8 +1,8 @@
 """Cursors: queries whose rows a client reads in portions, by FETCH or as a portal of PostgreSQL's protocol.
 
 A cursor is a query that is suspended between two portions. It sees the data as of its declaration, without later writes
-of its transaction. Its memory counts as that of its session, so it can be closed, with its transaction, when the node
-runs out of memory.
+of its transaction. Its memory is charged to its session, so it can be closed, with its transaction, when the node runs
+out of memory.
 
     rows of the query      1  2  3  4  5  6  7  8 …
     read from the query    ├────────────────┤         in batches
@@ -29,7 +29,7 @@ from mynode.sql.syntax.ast import DeclareCursor, FetchFrom
 from mynode.values.sizes import estimated_bytes
 
 KEPT_UNASKED_BYTES: Final = 1 * MIB
-"""Without SCROLL and NO SCROLL, FETCH can go backwards as long as the rows need at most this much memory."""
+"""With neither SCROLL nor NO SCROLL, FETCH can go backwards as long as the rows need at most this much memory."""
 
 
 class Cursor:
@@ -94,7 +94,9 @@ class Cursor:
             self._end = why
 
     def keep_all(self) -> None:
-        """Read all rows: then the cursor no longer needs a view. Raises the query's errors, and `QueryMemoryError`."""
+        """Read all rows, so that the cursor no longer needs a view. Raises the query's errors, and
+        `QueryMemoryError`.
+        """
         while self._take():
             pause_if_due()
 
@@ -109,14 +111,14 @@ class Cursor:
             raise type(self._end)(self._end.message, hint=self._end.hint)
         match start:
             case FetchFrom.START:
-                return self._one(self._from_start(count or 0))
+                return self._go_to(self._from_start(count or 0))
             case FetchFrom.HERE_TO_ONE:
-                return self._one(max(0, self._position + (count or 0)))
+                return self._go_to(max(0, self._position + (count or 0)))
         steps = inf if count is None else count
         if start is FetchFrom.HERE_BACK:
             steps = -steps
         if steps == 0:
-            return self._one(self._position)
+            return self._go_to(self._position)
         return self._forward(steps) if steps > 0 else self._backward(-steps)
 
     def _forward(self, wanted: float) -> Iterator[list[Row]]:
@@ -140,7 +142,7 @@ class Cursor:
             pause_if_due()
             yield self._kept[max(first, start - ROWS_PER_BATCH) - self._passed : start - self._passed][::-1]
 
-    def _one(self, number: int) -> Iterator[list[Row]]:
+    def _go_to(self, number: int) -> Iterator[list[Row]]:
         """Go to this row, and return it if it exists."""
         if number < self._position:
             self._check_kept(max(0, number - 1))
@@ -161,7 +163,7 @@ class Cursor:
     # --- rows --------------------------------------------------------------------------------------------------------
 
     def _has(self, number: int) -> bool:
-        """Whether a row with this number exists. Then it is among the kept rows."""
+        """Whether a row with this number exists. If it does, it is now among the kept rows."""
         while number > self._passed + len(self._kept):
             if not self._take():
                 return False
@@ -268,7 +270,7 @@ class Cursors:
 
     def take_holding(self) -> dict[str, Cursor]:
         """Remove and return the cursors WITH HOLD of the open transaction, which must survive it."""
-        found = {name: one for name, one in self._by_name.items() if one.holds and name not in self._outliving}
+        found = {name: cursor for name, cursor in self._by_name.items() if cursor.holds and name not in self._outliving}
         for name in found:
             del self._by_name[name], self._depths[name]
         return found
@@ -279,12 +281,12 @@ class Cursors:
             self.close(name)
 
     def rollback_to(self, savepoints: int) -> None:
-        """Close the cursors that were declared after the savepoint, to which the transaction was rolled back."""
+        """Close the cursors that were declared after the savepoint that is being restored."""
         for name in [name for name, depth in self._depths.items() if depth > savepoints]:
             self.close(name)
 
     def end_views(self, why: MyNodeError) -> None:
-        """The transaction releases its view, so its cursors cannot read more rows. A FETCH of these raises `why`."""
+        """The transaction releases its view, so its cursors cannot read more rows. FETCH then raises `why`."""
         for cursor in self._by_name.values():
             cursor.end(why)
 

@@ -22,20 +22,20 @@ class OpenView(Frozen):
 
 
 class OpenFreshView(Frozen):
-    """Asks for a view with every write that any node has acknowledged before (read index). Result: a `ReadView`."""
+    """Asks for a view with every write that any node has acknowledged so far (read index). Result: a `ReadView`."""
 
 
 class GoFirst(Frozen):
-    """Asks for priority over all proposals that write into these areas. Result: a `HeadStart`.
+    """Asks for precedence over all proposals that write into these areas. Result: a `HeadStart`.
 
-    The priority lasts until the next proposal or the end of the steps, but only for a short time.
+    Precedence lasts until the next proposal or the end of the steps, but only for a short time.
     """
 
     areas: Areas
 
 
 class HeadStart(Frozen):
-    """A view whose data in the areas normally does not change before `proposal`, which `Propose` then uses."""
+    """A view, and the id that `Propose` must use. Data in the areas normally stays unchanged until that proposal."""
 
     proposal: ProposalId
     view: ReadView
@@ -59,9 +59,10 @@ class RunInLane(Frozen):
 
 
 class Claim(Frozen):
-    """Claim rows for the open transaction, which gives them back when it ends. Answer: a `ClaimResponse`.
+    """Claims rows for the open transaction, until it ends. Result: a `ClaimResponse`.
 
-    `patience_ms`: how long to wait for others, 0 without a limit; then `LockNotAvailableError` is thrown in.
+    `patience_ms` limits the wait for other transactions (0: no limit). After that, the step gets
+    `LockNotAvailableError`.
     """
 
     keys: tuple[bytes, ...]
@@ -77,7 +78,7 @@ class Limit(Frozen):
 
 
 class Backoff(Frozen):
-    """Waits for a short, random time before attempt number 2, 3, …; longer for later ones. Result: None."""
+    """Waits for a short, random time before a retry; the time grows with each attempt. Result: None."""
 
     attempt: int
 

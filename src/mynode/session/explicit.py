@@ -4,7 +4,7 @@
 - COMMIT proposes all reads and writes as one entry, with the sequence number of the COMMIT. After a conflict, the
   client gets the error 40001, because only the client can run the statements again.
 - COMMIT of a transaction without writes proposes nothing and cannot conflict. All its reads come from one version,
-  which contains every transaction acknowledged before the first statement. So its place in the serial order is directly
+  which contains every transaction acknowledged before the first statement. So in the serial order it comes directly
   after this version, between its first statement and its end, as strict serializability requires.
 - Before COMMIT, nothing has left the session. If the client disappears, the node stops or the transaction times out,
   dropping the object is the rollback.
@@ -33,7 +33,7 @@ from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast
 
 _COMMIT: Final = WriteResult(Completion("COMMIT", -1))
-_RUN_AGAIN: Final = "Run the whole transaction again: it may succeed then."
+_RUN_AGAIN: Final = "Run the whole transaction again; it may then succeed."
 _ACTIVE: Final = "there is already a transaction in progress"
 _NOT_ACTIVE: Final = "there is no transaction in progress"
 
@@ -161,7 +161,8 @@ class ExplicitTransactions:
             return
         yield from self._runner.check_deferred(block)
         self._runner.before_commit(transaction)
-        # No attempt at this COMMIT is older than the view, because the statement that opened the view had its reply.
+        # No attempt at this COMMIT is older than the view, because the statement that opened the view was answered
+        # first.
         floor = max(request.floor, transaction.version)
         outcome = yield from propose(self._runner.session_id, request.sequence, floor, transaction, _COMMIT)
         if isinstance(outcome, Conflicted):
@@ -176,7 +177,7 @@ class ExplicitTransactions:
         yield self._runner.final(request, outcome)
 
     def _settle_commit(self, request: StatementRequest) -> Steps[None]:
-        """Find the outcome of a COMMIT whose reply was lost with the node, or the connection, of its transaction.
+        """Find the outcome of a COMMIT whose reply was lost because its node or connection failed.
 
         The writes of the transaction are lost with its session, so they cannot be proposed again. But the entry of the
         first COMMIT may still be on its way: in a paused node, in the log of a leader without a quorum, or in the

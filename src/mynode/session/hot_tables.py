@@ -1,8 +1,8 @@
 """Remembers the tables over which transactions have lost conflicts. UPDATE and DELETE then claim their rows first.
 
-Without claims, of 64 transactions that change the same row, one commits and 63 have worked in vain. With claims, they
-wait for one another (`session.locking`). But a claim takes a message to the leader, so it should not be made for
-rows that nobody else wants.
+Without claims, if 64 transactions change the same row, one commits and 63 have worked in vain. With claims, they wait
+for one another (`session.locking`). But a claim takes a message to the leader, so it should not be made for rows that
+nobody else wants.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _TABLES: Final = 64
 class HotTables:
     """The hot tables of a node, by the prefix of their rows.
 
-    Invariant: at most `_TABLES`, those that lost last.
+    Invariant: there are at most `_TABLES`, those with the most recent conflicts.
     """
 
     __slots__ = ("_left",)
@@ -50,7 +50,7 @@ class HotTables:
         return any(row_prefix(table_id) in self._left for table_id in table_ids)
 
     def claimed(self, keys: Iterable[bytes], *, was_alone: bool) -> None:
-        """Rows were claimed, and others had changed them since the transaction began, or not."""
+        """Record a claim. `was_alone`: nobody else had changed the rows since the transaction began."""
         for table in {key[:AREA_BYTES] for key in keys} & self._left.keys():
             self._left[table] = self._left[table] - 1 if was_alone else ENOUGH_ALONE
             if not self._left[table]:

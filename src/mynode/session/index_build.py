@@ -8,11 +8,11 @@ session does this:
         add its entries, in batches     1 transaction for each batch
     CREATE INDEX i ON t (a)   ─►  finds all entries, and marks the index as ready
 
-The transactions in the middle have a session id of their own. So they need no place in the outcome table of the
-client's session. If one is lost or applied twice, nothing is wrong: the records show which rows are done.
+The transactions in the middle have a session id of their own. So they do not replace the stored outcome of the client's
+session. If one is lost or applied twice, no harm is done: the records show which rows are done.
 
 If the session ends in the middle (its node is killed, or the statement is cancelled or times out), the index stays as
-it is, unfinished. The same statement continues it, on any node. So does a retry of the client.
+it is, unfinished. Running the statement again, on any node, continues the build. So does a retry by the client.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ class IndexBuild:
         """Write the entries of the next rows.
 
         If two rows have the same values, or an expression fails, drop the index instead, and return the error to raise
-        when this is committed.
+        once the drop is committed.
         """
         low, run = progress(transaction, table, index), self._run
         if run is None or run.table != table or run.end <= low:

@@ -101,7 +101,7 @@ class _Batch:
         requests: the statements with their results, by session.
         results_bytes: the size of these results.
         tables: the ids of the tables that each session's statement uses.
-        numbers: the last numbers that it took from sequences, see `relation.counters.Numbers`.
+        numbers: the last numbers that each statement took from sequences, see `relation.counters.Numbers`.
     """
 
     __slots__ = ("numbers", "requests", "results_bytes", "tables", "transaction")
@@ -150,12 +150,12 @@ class Lane:
         self._draw = NumberDraw(random)
         self._turns = 0
         self._last_turn: int | None = None
-        """The turn in which the statement that runs now must have ended."""
+        """The turn by which the running statement must end."""
 
     def end_turn(self) -> None:
         """The driver calls this at each pause (`base.pausing`).
 
-        If it raises an error, the driver throws this into the statement.
+        If it raises an error, the driver throws it into the statement.
         """
         self._turns += 1
         if self._last_turn is not None and self._turns >= self._last_turn:
@@ -181,7 +181,7 @@ class Lane:
         return answers
 
     def _settle(self, waiting: dict[SessionId, StatementRequest]) -> Steps[dict[SessionId, LaneAnswer]]:
-        """Run a batch of what waits, again after each conflict.
+        """Run a batch of waiting statements, and repeat it after each conflict.
 
         Returns the answer to each statement of the batch, and removes these statements from `waiting`.
         """
@@ -237,7 +237,7 @@ class Lane:
         waiting: dict[SessionId, StatementRequest],
         settled: dict[SessionId, LaneAnswer],
     ) -> Steps[_Batch]:
-        """Run what waits, until the batch is full.
+        """Run waiting statements until the batch is full.
 
         Statements that have an outcome, or that the lane does not accept, move from `waiting` to `settled`.
         """
@@ -262,7 +262,7 @@ class Lane:
         """Run a statement and add it to the batch. If the statement fails, its error is the result.
 
         Returns whether the lane accepts the statement. If not, because it is too large or because its session should
-        report an error itself, nothing of it stays in the batch.
+        report an error itself, it leaves no trace in the batch.
         """
         writes = batch.transaction.writes
         savepoint, bytes_before = writes.savepoint(), writes.size_bytes
@@ -283,8 +283,9 @@ class Lane:
         return is_fit
 
     def _answer(self, request: StatementRequest, batch: _Batch) -> WriteResult | SqlError | NumbersNeeded | None:
-        """Returns the result; or an error or the numbers that are missing, after which the statement's writes must be
-        undone; or None if the lane does not accept the statement.
+        """The statement's result, or None if the lane does not accept it.
+
+        If an error or `NumbersNeeded` is returned, the caller must undo the statement's writes.
         """
         self._last_turn = self._turns + LANE_STATEMENT_TURNS
         try:
@@ -293,7 +294,7 @@ class Lane:
             return needed
         except _HoldsUpOthersError:
             return None
-        except (ProgramLimitExceededError, QueryMemoryError):  # perhaps for what others wrote and hold
+        except (ProgramLimitExceededError, QueryMemoryError):  # perhaps caused by the rest of the batch
             return None
         except SqlError as error:
             return error

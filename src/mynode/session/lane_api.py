@@ -15,7 +15,7 @@ class LaneSettled(Frozen):
 
     Attributes:
         had_company: whether statements of other sessions in the same batch used the same tables.
-        numbers: the last number that the statement took from each sequence, after the sequence's id; for `currval`.
+        numbers: the last number that the statement took from each sequence, with the sequence's id; for `currval`.
     """
 
     outcome: Committed | Refused
@@ -26,8 +26,8 @@ class LaneSettled(Frozen):
 class LaneRefusal(Enum):
     """Why the lane has no outcome. This tells the session how to continue."""
 
-    UNFIT = "it is not executed, and such a statement never will be here: it is too large, or not for the lane"
-    NOT_EXECUTED = "nothing of it was proposed, or what was proposed has lost for good"
+    UNFIT = "not executed, and never will be in the lane: the statement is too large or of the wrong kind"
+    NOT_EXECUTED = "never proposed, or the proposal has definitely failed"
     MAYBE_EXECUTED = "it was proposed, and may be applied later"
 
 

@@ -46,7 +46,7 @@ from mynode.sql.plan.result import ROW_KEY, ColumnInfo
 from mynode.sql.syntax import ast
 
 _TRIES: Final = 20
-"""How often the query can find other rows than it has claimed. Then it continues without these claims."""
+"""How many times the query may find rows that it has not claimed, before it continues without claiming them."""
 _WAITS: Final = {
     ast.LockWait.WAIT: ClaimWait.WAIT,
     ast.LockWait.SKIP: ClaimWait.SKIP,
@@ -68,9 +68,9 @@ class Locking:
         self._runner = runner
 
     def run_alone(self, request: StatementRequest, parsed: ParsedStatement, settings: Settings) -> Steps[None]:
-        """Run the query in a transaction of its own, so that it waits, skips rows or fails. Raises as `run`.
+        """Run the query in a transaction of its own, so that it waits, skips rows or fails. Errors as for `run`.
 
-        The session's actor gives the claims back after the statement, because the session is in no transaction.
+        The session's actor releases the claims after the statement, because the session is not in a transaction.
         """
         own = TransactionBlock(request.sequence, is_read_only=False, now=self._runner.now(), settings=settings)
         return self.run(request, parsed, own)
@@ -116,7 +116,9 @@ class Locking:
         transaction = yield from self._runner.opened(block)
         last_read = next(reversed(transaction.reads.keys), b"")
         if last_read in self._runner.standing.hot_tables and last_read not in transaction.writes.values:
-            return  # It has read the row first. If it had to wait for a change of that row, it would fail anyway.
+            # The transaction has already read the row. If it had to wait for a change to that row, it would fail
+            # anyway.
+            return
         try:
             yield from self._claim(block, find, ClaimWait.WAIT, is_shared=False)
         except DeadlockError as error:
@@ -130,10 +132,10 @@ class Locking:
         *,
         is_shared: bool,
     ) -> Steps[frozenset[bytes]]:
-        """Claim rows until the newest view has no others. Returns those that were skipped.
+        """Claim rows until the newest view has no unclaimed matches. Returns the keys of the skipped rows.
 
         Args:
-            find: the keys of the wanted rows, in a transaction that is thrown away; without those to skip.
+            find: returns the keys of the wanted rows, except the skipped ones, using a scratch transaction.
         """
         passed_over: frozenset[bytes] = frozenset()
         claimed: set[bytes] = set()
@@ -162,8 +164,8 @@ def _opened(block: TransactionBlock) -> Transaction:
 
 def _keys(columns: Sequence[ColumnInfo], rows: Sequence[Row]) -> set[bytes]:
     """The keys of all rows to lock."""
-    places = [place for place, column in enumerate(columns) if column.name == ROW_KEY]
-    return {key for row in with_pauses(rows) for place in places if isinstance(key := row[place], bytes)}
+    indexes = [index for index, column in enumerate(columns) if column.name == ROW_KEY]
+    return {key for row in with_pauses(rows) for index in indexes if isinstance(key := row[index], bytes)}
 
 
 def _add_reads(transaction: Transaction, last: Transaction, locked: set[bytes], of_queues: Collection[bytes]) -> None:

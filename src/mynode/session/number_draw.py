@@ -55,4 +55,4 @@ class NumberDraw:
                 case Refused():
                     raise outcome.to_error()
                 case Conflicted():
-                    raise AssertionError(f"{command} rests on no view")
+                    raise AssertionError(f"{command} reads nothing, so it cannot conflict")

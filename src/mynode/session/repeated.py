@@ -6,10 +6,10 @@ again, beginning with the failed one. If the first run fails, its error is the e
 
     rows 1 2 3 4 5, where 4 is wrong ──► "3 runs"        rows 4 5 ──► the error of row 4
 
-So runs can also be left to the next statement for other reasons, for example when this one has written enough.
+The node may also stop early for other reasons, for example when the request has written enough.
 
-An INSERT of one row of VALUES is executed for many rows at once, which is much faster. If that fails, nothing of it
-stays, and the runs begin one by one to find the row at fault.
+A single-row INSERT is executed for many rows at once, which is much faster. If that fails, it is undone, and the rows
+are run one by one to find the row at fault.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Runs the plan of a statement in a transaction, and makes the reply for the client.
+"""Runs the plan of a statement in a transaction, and builds the reply for the client.
 
-`autocommit`, `explicit` and `cursor_control` decide in which transaction a statement runs, and when this is committed.
-All of them use a `Runner` for the statement itself.
+`autocommit`, `explicit` and `cursor_control` decide in which transaction a statement runs, and when that transaction
+commits. All of them use a `Runner` for the statement itself.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class Runner:
     # --- what a statement reads --------------------------------------------------------------------------------------
 
     def opened(self, block: TransactionBlock) -> Steps[Transaction]:
-        """The block's transaction. If it has no view yet, or no longer, it gets one."""
+        """The block's transaction. Opens a view for it if it has none."""
         if block.transaction is None:
             view = yield from open_view(OpenFreshView())
             return block.open(self.transaction(view, record_reads=not block.is_read_only))
@@ -83,14 +83,14 @@ class Runner:
         return block.transaction
 
     def transaction(self, view: ReadView, *, record_reads: bool = True) -> Transaction:
-        """A new transaction in the session's database. Raises `InvalidCatalogNameError` if this was dropped."""
+        """A new transaction in the session's database. Raises `InvalidCatalogNameError` if the database was dropped."""
         transaction = Transaction(view, record_reads=record_reads)
         if (database := self.standing.database) != FIRST_NAME:
             transaction.database = find_database(transaction, database)
         return transaction
 
     def source(self) -> Steps[Transaction]:
-        """The transaction in which a statement that writes nothing reads: the open one, or one on a fresh view."""
+        """The transaction for a read-only statement: the open transaction, or a new one on a fresh view."""
         if self.standing.block is not None:
             return (yield from self.opened(self.standing.block))
         return self.transaction((yield from open_view(OpenFreshView())), record_reads=False)
@@ -223,8 +223,8 @@ class Runner:
     ) -> WriteResult:
         """Run a statement whose rows, if it returns any, must wait until they are committed.
 
-        Raises its `SqlError` or `NumbersNeeded`. If the rows are too large for the outcome table, this is a
-        `ProgramLimitExceededError`.
+        Raises the statement's `SqlError`, `NumbersNeeded`, or `ProgramLimitExceededError` if the rows are too large for
+        the outcome table.
         """
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             return change_databases(transaction, parsed.control, self._engine.catalog(transaction))
@@ -273,9 +273,9 @@ class Runner:
     def changed_rows(
         self, request: StatementRequest, parsed: ParsedStatement, trial: Transaction, now: datetime
     ) -> set[bytes]:
-        """The keys of the rows that a statement changes in a transaction that is thrown away.
+        """The keys of the rows that a statement would change, found by a trial run.
 
-        None of them if its tables are not hot, or if it fails: then it will fail again when it really runs.
+        The set is empty if its tables are not hot, or if the trial fails: the real run will then report the error.
         """
         before = dict(trial.writes.values)
         try:
@@ -349,7 +349,7 @@ class Runner:
     # --- the final reply ---------------------------------------------------------------------------------------------
 
     def final(self, request: StatementRequest, outcome: Committed | Refused) -> Emit:
-        """The reply for an outcome. Raises the error if the outcome is one."""
+        """The reply for an outcome. If the outcome is an error, it is raised."""
         if isinstance(outcome, Refused):
             raise outcome.to_error()
         result = decode_result(outcome.result)
@@ -360,7 +360,7 @@ class Runner:
     def done(self, request: StatementRequest, result: WriteResult, version: Version) -> Emit:
         """The whole result in one reply.
 
-        With several ones, a cancel between them could hide that the statement is committed.
+        With several replies, a cancellation between them could hide that the statement has committed.
         """
         return self._last(request, version, result.columns or None, result.rows, result.completion)
 

@@ -59,8 +59,8 @@ class Session:
         engine: the node's SQL engine, with its caches.
         now: the wall clock, for `now()`. It is read once for each statement, before anything is proposed.
         random: for `random()` and generated keys, likewise.
-        standings: those of all sessions of the node.
-        user, user_id: who has logged in.
+        standings: the standings of all sessions of the node.
+        user, user_id: the authenticated user.
 
     Invariants: one statement runs at a time. Each statement has exactly one final reply. After an error in a
     transaction, no statement runs until ROLLBACK.
@@ -95,7 +95,7 @@ class Session:
 
     @property
     def transaction_status(self) -> TransactionStatus:
-        """Whether the session is in a transaction, and whether this has failed."""
+        """Whether the session is in a transaction, and whether that transaction has failed."""
         return self._standing.transaction_status
 
     @property
@@ -154,17 +154,17 @@ class Session:
         self._standing.let_go_of_view()
 
     def observed(self, elapsed_s: Callable[[], float], cancel: Callable[[], None]) -> None:
-        """The session's actor tells how to find out the age of the running statement, and how to cancel it."""
+        """Register the actor's callbacks, which return the age of the running statement and cancel it."""
         self._standing.activity.elapsed_s, self._standing.activity.cancel = elapsed_s, cancel
 
     def ended(self, seconds: float, rows: int, sqlstate: str | None) -> None:
-        """Count the statement that `execute` has begun. `sqlstate` is that of its error, if it has failed."""
+        """Count the statement that `execute` has begun. `sqlstate` is its error code, if it failed."""
         activity = self._standing.activity
         activity.is_running = False
         self._standings.statistics.add(activity.sql, seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
-        """The last statement with parameters instead of literals, and its plan; no plan if it has none any more."""
+        """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
         text, standing = self._standings.statistics.counts_of(self._standing.activity.sql).text, self._standing
         try:
             use_identity(standing.identity)
@@ -227,7 +227,7 @@ class Session:
                 block.fail()
             if not isinstance(error, MyNodeError):
                 raise
-            error.__traceback__ = None  # Its frames hold the view and rows, while the client may not take the reply.
+            error.__traceback__ = None  # The frames would hold the view and rows while the reply waits for the client.
             if isinstance(error, SnapshotTooOldError) and block is not None:
                 block.time_out(error)
             yield self._runner.error(request, error, retryable=error.retryable and not was_in_block)

@@ -1,7 +1,7 @@
 """The settings of a session, for SET, RESET and SHOW. Each kind of setting checks its values.
 
-Names and values are those of PostgreSQL. A value is kept as the text that SHOW returns. A value that would need
-something that MyNode does not have is rejected:
+Names and values are those of PostgreSQL. A value is kept as the text that SHOW returns. Values that MyNode does not
+support are rejected:
 
     SET statement_timeout = 60000        SHOW statement_timeout    ─►  1min
     SET datestyle = 'SQL, DMY'           ERROR: parameter "datestyle" can only be "ISO, MDY" here, not "SQL, DMY"
@@ -51,7 +51,7 @@ REPORTED: Final = ("timezone", "application_name", "intervalstyle")
 TRACING: Final = "tracing"
 """The setting that turns traces on; see `session.tracing`."""
 TRACE: Final = "trace"
-"""`SHOW TRACE` shows the last trace, and no setting."""
+"""Not a setting: `SHOW TRACE` shows the last trace."""
 HISTORY_RETENTION: Final = "history_retention"
 """The only setting of the whole cluster; see `session.system_settings`."""
 _MAX_DURATION_MS: Final = 24 * 3_600_000
@@ -61,7 +61,7 @@ _DURATION: Final = re.compile(r"\s*([0-9]{1,12})\s*([a-z]*)\s*")
 
 
 class Setting(Frozen):
-    """A setting that exists, and the values that it accepts.
+    """The definition of a setting: its default and the values that it accepts.
 
     Attributes:
         default: the value before any SET, and after RESET.
@@ -89,7 +89,7 @@ class Settings:
     initial: Mapping[str, str] = field(default_factory=dict)
 
     def set(self, name: str, values: tuple[str, ...] | None, *, local: bool, position: int | None) -> Settings:
-        """These settings with another value. None means the default.
+        """A copy with one setting changed. If `values` is None, the setting returns to its default.
 
         Raises:
             UndefinedSettingError, CannotChangeSettingError: there is no such setting, or SET cannot change it.
@@ -127,7 +127,7 @@ class Settings:
     def listed(self) -> list[tuple[str, str, str, bool]]:
         """The name, value and description of each setting, and whether SET can change it.
 
-        Settings of applications are not included.
+        Application-defined settings are not included.
         """
         return [
             (name, self.get(name), setting.description, setting.read is not None)
@@ -160,11 +160,11 @@ class Settings:
         return self.local.get("intervalstyle") or self.session.get("intervalstyle") or USUAL_STYLE
 
     def search_path(self, role: str) -> SearchPath:
-        """The schemas in which the session's statements look up names, if this is the current role."""
+        """The schemas in which the session's statements look up names, given the current role."""
         return read_path(self.local.get(SEARCH_PATH, self.session.get(SEARCH_PATH, DEFAULT_PATH)), role)
 
     def identity(self, login: Identity) -> Identity:
-        """On whose behalf statements run, after SET ROLE and SET SESSION AUTHORIZATION. `login`: without these."""
+        """The identity under which statements run: `login`, as changed by SET ROLE and SET SESSION AUTHORIZATION."""
         user = self.local.get(AUTHORIZATION, self.session.get(AUTHORIZATION))
         role = self.local.get(ROLE, self.session.get(ROLE, NO_ROLE))
         if user is None and role == NO_ROLE:
@@ -174,7 +174,7 @@ class Settings:
         return FIRST_IDENTITY if changed == FIRST_IDENTITY else changed
 
     def wanted(self, notices: tuple[Notice, ...]) -> tuple[Notice, ...]:
-        """Those of the notices that are severe enough for the session's `client_min_messages`."""
+        """The notices that are severe enough for the session's `client_min_messages`."""
         least = _MESSAGE_LEVELS.index(self.get("client_min_messages"))
         return tuple(notice for notice in notices if _MESSAGE_LEVELS.index(notice.severity.lower()) >= least)
 
@@ -185,7 +185,7 @@ class Settings:
 
     @cached_property
     def statement_timeout_ms(self) -> int | None:
-        """The longest time for a statement. 0 means no limit.
+        """The time limit of a statement. 0 means no limit.
 
         None means that the session has not set it, so the client decides.
         """
@@ -201,7 +201,7 @@ class Settings:
 def find_setting(name: str, position: int | None) -> Setting:
     """The setting with this name.
 
-    An application can use any name with a point, such as `my.value`. Raises `UndefinedSettingError`.
+    An application can use any name with a dot, such as `my.value`. Raises `UndefinedSettingError`.
     """
     found = SETTINGS.get(name)
     if found is not None:
@@ -236,8 +236,8 @@ def shown(
 
     Args:
         show: the statement.
-        settings: those of the session.
-        system: those of the whole cluster, if `shows_system`.
+        settings: the session's settings.
+        system: the cluster's settings, if `shows_system`.
         is_read_only: whether the transaction is READ ONLY.
     """
 
@@ -322,7 +322,7 @@ def _boolean(name: str, text: str) -> str:
 
 
 def _time_zone(name: str, text: str) -> str:
-    """Reads the name of a zone, or hours east of UTC. (In the names of POSIX, hours count to the west.)"""
+    """Reads the name of a zone, or hours east of UTC. (In POSIX names, hours count to the west.)"""
     if _HOURS.fullmatch(text):
         minutes = round(60 * float(text))
         sign, other = ("+", "-") if minutes >= 0 else ("-", "+")
@@ -342,7 +342,7 @@ def _encoding(name: str, text: str) -> str:
 
 
 def _only(shown: str, *known: str) -> Callable[[str, str], str]:
-    """Accepts only `shown` and other words for the same. PostgreSQL accepts more, but MyNode has only this."""
+    """Accepts only `shown` and its synonyms. MyNode does not support PostgreSQL's other values."""
     accepted = {"".join(text.lower().split()) for text in (shown, *known)}
 
     def read(name: str, text: str) -> str:
@@ -384,7 +384,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         "1", "Floats are shown exactly, with the fewest digits.", _one_of("0", "1", "2", "3", shown="1")
     ),
     HISTORY_RETENTION: Setting(
-        str(RETENTION_ENTRIES), "For how many log entries old versions are kept; set by ALTER SYSTEM."
+        str(RETENTION_ENTRIES), "How long old versions are kept, in log entries; set by ALTER SYSTEM."
     ),
     "idle_in_transaction_session_timeout": Setting(
         "0",
@@ -397,7 +397,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "max_index_keys": Setting("32", "The limit of index columns that is reported to clients."),
     "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "The maximum length of a name, in bytes."),
     "row_security": Setting("on", "Has no effect: there are no policies.", _boolean),
-    ROLE: Setting(NO_ROLE, "The role whose privileges count instead of the user's; SET ROLE.", _any_text),
+    ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", _any_text),
     SEARCH_PATH: Setting(
         DEFAULT_PATH,
         "Schemas in which names without a schema are looked up, in this order.",

@@ -74,7 +74,7 @@ class Standings:
     def cancel(self, number: int, only: str | None) -> bool:
         """Cancel the statement that a session runs. Returns whether there is such a session.
 
-        Raises `InsufficientPrivilegeError` if it is not a session of the user `only`. None allows all users.
+        Raises `InsufficientPrivilegeError` unless the session belongs to the user `only`, or `only` is None.
         """
         found = next((standing for standing in self._all if standing.number == number), None)
         if found is None:
@@ -123,7 +123,8 @@ class Activity:
     Attributes:
         sql: the running statement, or the last one.
         is_running: whether it still runs.
-        elapsed_s: returns the time since the statement began. cancel: cancels it soon. The session's actor sets both.
+        elapsed_s: returns the time since the statement began.
+        cancel: requests its cancellation. The session's actor sets both.
     """
 
     sql: str = ""
@@ -139,12 +140,14 @@ class Standing:
         block: the open transaction.
         state: the settings and the prepared statements.
         cursors: the open cursors.
-        hot_tables: those of the node.
+        hot_tables: the node's hot tables.
         last_numbers: what `currval` and `lastval` return, see `relation.counters.Numbers`. Another node does not know
             them.
         temporary: the schema of its temporary tables, once it has created one; see `relation.names`.
-        number: identifies the session on its node. activity: what it does.
-        tracing: notes about the running statement, if it is traced. trace: those about the last one.
+        number: identifies the session on its node.
+        activity: its current statement.
+        tracing: notes about the running statement, if it is traced.
+        trace: the notes about the last traced statement.
     """
 
     __slots__ = (
@@ -187,26 +190,26 @@ class Standing:
         self.discard_temporary()
 
     def begin_temporary(self, random: Random) -> None:
-        """Choose the schema of the session's temporary tables. No other session ever had or will have the same."""
+        """Choose a unique name for the schema of the session's temporary tables."""
         self.temporary = f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
 
     def discard_temporary(self) -> None:
-        """Leave the temporary tables, which are dropped soon."""
+        """Abandon the temporary tables. The sweeper drops them soon."""
         if self.temporary is not None:
             self.temporary = None
             self._others.left_temporary()
 
     @property
     def transaction_status(self) -> TransactionStatus:
-        """Whether the session is in a transaction, and whether this has failed."""
+        """Whether the session is in a transaction, and whether that transaction has failed."""
         return TransactionStatus.IDLE if self.block is None else self.block.status
 
     # --- the transaction ---------------------------------------------------------------------------------------------
 
     def follow(self, transaction: int | None) -> None:
-        """Go to the transaction that the client names, as the table above says.
+        """Switch to the transaction that the client names, as the table above says.
 
-        None means that the client does not know any.
+        None means that the client does not track its transaction.
         """
         if transaction is None or transaction == (0 if self.block is None else self.block.number):
             return
@@ -221,9 +224,7 @@ class Standing:
         return self.block
 
     def check_usable(self) -> None:
-        """Raises `InFailedTransactionError`, or why the transaction has ended, if statements cannot run before a
-        rollback.
-        """
+        """If the transaction needs a rollback, raise `InFailedTransactionError` or the error that ended it."""
         if self.block is not None:
             self.block.check_usable()
 
@@ -286,7 +287,7 @@ class Standing:
 
     @property
     def user(self) -> str:
-        """Who has logged in. Unlike `identity`, no setting can change this."""
+        """The authenticated user. Unlike `identity`, no setting can change this."""
         return self._login.login
 
     def identity_with(self, settings: Settings) -> Identity:
@@ -368,7 +369,7 @@ class Standing:
         )
 
     def restore(self, encoded: bytes) -> None:
-        """Take the state that a client sends when it comes from another node or with a new connection.
+        """Adopt the state that a client sends after it has reconnected or moved from another node.
 
         Raises `NodeBusyError` if this node has no memory for its prepared statements. Then the client tries another
         one.
@@ -381,7 +382,7 @@ class Standing:
         self.state = self._told_state = state
 
     def prepare(self, state: SessionState) -> None:
-        """Take this state, which has one more prepared statement. Raises `QueryMemoryError`."""
+        """Adopt this state, which has one more prepared statement. Raises `QueryMemoryError`."""
         if not self._others.has_room(self, state):
             raise QueryMemoryError(
                 _TOO_MUCH_PREPARED, hint="DEALLOCATE statements that are no longer needed, or use another node."

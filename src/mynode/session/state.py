@@ -1,11 +1,11 @@
 """The settings and the prepared statements of a session.
 
 They are not replicated. The session's node and its client both have them: after each change, the node sends the new
-state to the client. When the client comes to another node, or back with a new connection, it sends the state with its
-next statement. So a session survives its node. What SET changes in a transaction is sent after COMMIT.
+state to the client. When the client reconnects or moves to another node, it sends the state with its next statement. So
+a session survives its node. What SET changes in a transaction is sent after COMMIT.
 
 For the client, the state is bytes: a msgpack array of two maps. The first contains the settings by name. The second
-contains the texts of the PREPARE statements by the names that they give. No bytes mean that nothing was set or
+contains the texts of the PREPARE statements by statement name. An empty byte string means that nothing was set or
 prepared.
 """
 
@@ -34,7 +34,7 @@ class SessionState:
 
     Attributes:
         settings: the values of SET and SET LOCAL.
-        prepared: the whole text of each PREPARE, by the name that it gives.
+        prepared: the whole text of each PREPARE, by statement name.
         prepared_bytes: about how much memory these use.
     """
 
@@ -66,7 +66,7 @@ class SessionState:
         return replace(self, prepared=prepared, prepared_bytes=size)
 
     def text_of(self, name: str) -> str:
-        """The text of the PREPARE that gave this name. Raises `InvalidStatementNameError`."""
+        """The text of the PREPARE with this name. Raises `InvalidStatementNameError`."""
         found = self.prepared.get(name)
         if found is None:
             raise InvalidStatementNameError(f'prepared statement "{name}" does not exist')

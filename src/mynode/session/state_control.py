@@ -44,7 +44,7 @@ class StateControl:
     def run(self, request: StatementRequest, parsed: ParsedStatement, control: ast.StateControl) -> Steps[None]:
         """Run one of these statements."""
         self._standing.check_usable()
-        self._standing.tracing = None  # SHOW TRACE is about the statement before
+        self._standing.tracing = None  # SHOW TRACE reports on the previous statement
         match control:
             case ast.Prepare(name=name):
                 state = self._standing.state.with_prepared(name, parsed.text)

@@ -1,7 +1,7 @@
-"""What the sessions of a node do now, and how often and how long each statement has run.
+"""How often and for how long each statement has run on a node.
 
-Statements that differ only in their literals count as one. Its text has parameters instead of them, so that no secret
-and no data is ever shown:
+Statements that differ only in their literals count as one. Parameters replace the literals, so that no secrets or data
+are ever shown:
 
     SELECT name FROM users WHERE id = 7 AND password = 'x'
     SELECT name FROM users WHERE id = $1 AND password = $2
@@ -21,7 +21,7 @@ STATEMENTS_KEPT: Final = 5_000
 
 @dataclass(slots=True)
 class StatementCounts:
-    """The runs of similar statements. `kind` is one of those in `Measures.statements`."""
+    """The runs of similar statements. `kind` is a key of `Measures.statements`."""
 
     text: str
     kind: str
@@ -34,7 +34,7 @@ class StatementCounts:
 
 
 class Statistics:
-    """The statements of one node. If there are too many different ones, those that ran longest ago are forgotten."""
+    """The statements of one node. If there are too many different ones, the least recently run are forgotten."""
 
     def __init__(self, measures: Measures) -> None:
         self._measures = measures
@@ -56,7 +56,7 @@ class Statistics:
         return found
 
     def add(self, sql: str, seconds: float, rows: int, sqlstate: str | None) -> None:
-        """A statement has ended. `sqlstate` is that of its error, if it has failed."""
+        """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
         counts = self.counts_of(sql)
         counts.calls += 1
         counts.rows += rows
@@ -69,5 +69,5 @@ class Statistics:
             self._measures.errors[counts.kind, sqlstate] += 1
 
     def all(self) -> list[StatementCounts]:
-        """All statements that are known."""
+        """The counts of all statements."""
         return list({id(counts): counts for counts in self._known.entries()}.values())

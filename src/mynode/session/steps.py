@@ -68,7 +68,7 @@ class Write:
         request: as the client sent it.
         parsed: its statement.
         floor: a version from before the first attempt at the statement.
-        is_retry: whether there can be an attempt with an unknown outcome.
+        is_retry: whether an earlier attempt may have an unknown outcome.
         is_unsure: whether this request itself has made such an attempt.
         areas: what the attempts that ended in a conflict have read.
     """
@@ -118,7 +118,7 @@ def propose(
 ) -> Steps[Outcome]:
     """Propose what a transaction has read and written, with the answer for the client.
 
-    If the answer is an error, nothing is written, except the answer into the outcome table.
+    If the answer is an error, only the answer is stored, in the outcome table.
     """
     writes = () if isinstance(answer, SqlError) else transaction.writes.in_order()
     parts: list[LogIndex] = []
@@ -166,7 +166,7 @@ def propose_command(command: Command, head_start: HeadStart | None = None) -> St
 
 
 def go_first(reads: Areas) -> Steps[HeadStart]:
-    """Wait until this statement goes first: other sessions of the node then do not write where it reads.
+    """Wait for precedence: while it lasts, no other statement writes where this one reads.
 
     Args:
         reads: what it will probably read; see `ReadSet.areas`.
@@ -194,8 +194,8 @@ def encode_result(answer: WriteResult | SqlError) -> bytes:
     | rows      | [tag, rows affected, columns: [[name, type name], …], rows: [record, …]]    |
     | error     | [sqlstate, message, position, hint, detail], then the fields of its subject |
 
-    If the statement ran more than once, [rows affected, runs] replaces the rows affected. If there are notices, [rows
-    affected, runs, notices: [the fields of each, ...]] does.
+    If the statement ran more than once, [rows affected, runs] replaces the rows affected. If there are notices, that
+    element is [rows affected, runs, notices: [the fields of each, ...]].
     """
     match answer:
         case WriteResult(Completion(tag, rows_affected, runs, notices), columns, rows):

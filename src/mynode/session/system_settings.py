@@ -1,8 +1,8 @@
 """The settings of the whole cluster, which ALTER SYSTEM changes and SHOW reads.
 
 There is one: `history_retention`. It is part of the replicated state (`mvcc.retention`), so all nodes have the same
-value after the same entry. ALTER SYSTEM has an outcome in the outcome table, like every other write. So a retry changes
-nothing twice.
+value after the same entry. ALTER SYSTEM has an outcome in the outcome table, like every other write. So a retry is
+never applied twice.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def alter_system(session: SessionId, write: Write, change: ast.AlterSystem) -> S
     command = RetainCommand(session, write.request.sequence, write.floor, entries, _DONE)
     outcome = yield from propose_command(command)
     if isinstance(outcome, Conflicted):
-        raise AssertionError(f"{command} rests on no view")
+        raise AssertionError(f"{command} reads nothing, so it cannot conflict")
     return outcome
 
 

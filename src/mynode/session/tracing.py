@@ -16,7 +16,8 @@ After `SET tracing = on`, a session traces its statements, and SHOW TRACE shows 
 The session notes its own steps, between the effects that it yields. The other nodes recognize the entry by its proposal
 id; see `actors.tracer`. A statement that is not traced costs each node one comparison.
 
-Times are those of the nodes' clocks (`base.cluster_clock`). If these differ, steps of two machines can change places.
+Times come from each node's clock (`base.cluster_clock`). If clocks differ, steps on different machines may appear out
+of order.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from mynode.session.steps import Steps
 
 
 class Point(IntEnum):
-    """A moment in the life of a statement, in the order in which they usually come."""
+    """The moments in the life of a statement, in their usual order."""
 
     RECEIVED = 1
     PARSED = 2
@@ -123,7 +124,7 @@ class Trace:
     Attributes:
         proposals: the ids of the entries that the statement proposed. More than one if it was repeated after a
             conflict.
-        sqlstate: that of its error, if it has failed.
+        sqlstate: its error code, if it failed.
     """
 
     __slots__ = ("_now", "_random", "_steps", "proposals", "sqlstate")
@@ -141,7 +142,9 @@ class Trace:
         self._steps.append((int(self._now().timestamp() * 1_000_000), point))
 
     def follow(self, steps: Steps[None], *, replies: bool = True) -> Steps[None]:
-        """The same steps. Notes when they open views, propose entries and reply. `replies` says whether they may."""
+        """Run `steps`, and note when they open views, propose entries and reply. Replies are sent only with
+        `replies`.
+        """
         resume = partial(next, steps)
         while True:
             try:
@@ -171,7 +174,7 @@ class Trace:
             resume = partial(steps.send, answer)
 
     def marks(self, collected: CollectedMarks) -> list[Mark]:
-        """All marks in the order of time: the session's own, and those that the nodes have of its entries."""
+        """All marks, sorted by time: the session's own, and the nodes' marks for its entries."""
         own = [Mark(at_us, collected.node, point) for at_us, point in self._steps]
         return sorted([*own, *(Mark(at_us, node, Point(point)) for at_us, node, point in collected.marks)])
 
@@ -184,7 +187,7 @@ COLUMNS: Final = tuple(
 
 
 def collect(trace: Trace | None) -> Steps[list[Row]]:
-    """The rows of SHOW TRACE: a row for each mark, with the time since the first one. None if there is no trace."""
+    """The rows of SHOW TRACE: a row for each mark, with the time since the first one. Empty if there is no trace."""
     if trace is None:
         return []
     collected = yield CollectMarks(tuple(trace.proposals))

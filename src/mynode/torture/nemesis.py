@@ -51,7 +51,7 @@ _PARTITIONS: Final[Mapping[str, Callable[[Nodes], Links]]] = {
     "leader deaf": lambda nodes: [*product(nodes[1:], nodes[:1])],
     "leader in a minority": lambda nodes: _between(nodes[:2], nodes[2:]),
     "bridge": lambda nodes: _between(nodes[:2], nodes[3:]),  # only one node reaches both halves
-    "ring": lambda nodes: [(node, nodes[place - far]) for place, node in enumerate(nodes) for far in (2, 3)],
+    "ring": lambda nodes: [(node, nodes[index - far]) for index, node in enumerate(nodes) for far in (2, 3)],
 }
 FAULTS: Final = (*_OF_NODES, *_PARTITIONS, PACKETS, CLOCK, MEMBERS)
 
