@@ -138,11 +138,11 @@ class StateMachineActor:
     def _serve_views(self) -> None:
         if not self._waiting:
             return
-        applied = self._machine.applied_index
+        applied_index = self._machine.applied_index
         view = self._machine.view()
         still_waiting: list[tuple[LogIndex, Reply[ReadView]]] = []
         for at_least, reply in self._waiting:
-            if at_least <= applied:
+            if at_least <= applied_index:
                 reply.answer(view)
             elif not reply.abandoned:
                 still_waiting.append((at_least, reply))

@@ -28,7 +28,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import PUBLIC
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
-from mynode.storage.nodes import Node, Place
+from mynode.storage.nodes import Location, Node
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import FILE_NAME, Meta, page_of
 from mynode.storage.pages.page_file import PageFile
@@ -86,7 +86,7 @@ def _dump_metas(disk: Disk) -> Iterator[str]:
 
 
 def _describe_node(node: Node) -> str:
-    page = page_of((node.place or Place(0, 0)).ref)
+    page = page_of((node.location or Location(0, 0)).ref)
     kind = type(node).__name__.lower()
     return f"{kind} in page {page}, {node.fill()} keys or children, newest version {node.newest_version()}"
 

@@ -1,7 +1,8 @@
 """Keeps the decoded rows of leaves that are scanned repeatedly, because decoding is most of a scan's work.
 
-The rows hang on their leaf. A leaf of a committed tree never changes, so they cannot become stale: a write makes a new
-leaf without rows. They are freed with their leaf, when no view needs it any more or the page cache evicts it.
+The rows are attached to their leaf. A leaf of a committed tree never changes, so they cannot become stale: a write
+makes a new leaf without rows. They are freed with their leaf, when no view needs it any more or the page cache evicts
+it.
 
 The first scan only marks a leaf, so an export or another single scan uses no memory here.
 """
@@ -30,7 +31,7 @@ class Decoder:
     """Decodes the values of leaves, and keeps some of the results.
 
     Attributes:
-        decode: from values to immutable rows. A row must depend only on the bytes of its value.
+        decode: converts values to immutable rows. A row must depend only on the bytes of its value.
         limit_bytes: how much memory the kept rows may take, as `size_of` estimates it.
         kept_bytes: how much they take.
     """
@@ -44,7 +45,7 @@ class Decoder:
         self._refusals = 0
 
     def scan(self, tree: Tree, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """As `ReadView.scan_leaves`, but with rows instead of values."""
+        """Like `ReadView.scan_leaves`, but with rows instead of values."""
         for leaf, first, end in tree.leaves(low, high, reverse=reverse):
             if leaf.long or end - first < len(leaf.keys):
                 step = -1 if reverse else 1

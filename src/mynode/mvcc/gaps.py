@@ -1,4 +1,4 @@
-"""Remembers long gaps of deleted rows, so that a client finds the next row of a queue without a walk over all of them.
+"""Remembers long gaps of deleted rows, so that a client finds the next row of a queue without walking over them.
 
 A deleted row leaves a tombstone for a while. A client that takes and deletes the first row of a table, again and again,
 would walk over more tombstones each time:
@@ -37,8 +37,7 @@ class Gaps:
         return len(self._found)
 
     def end(self, tree: Tree, version: Version, start: bytes, *, reverse: bool) -> bytes:
-        """The key at which a scan of `tree`, which is of `version`, can begin instead of `start` with the same
-        result."""
+        """The key at which a scan of `tree` at `version` can begin, instead of `start`, with the same result."""
         found = self._found.get((start, reverse))
         if found is None:
             return start
@@ -50,7 +49,7 @@ class Gaps:
         return end
 
     def note(self, version: Version, start: bytes, end: bytes, *, reverse: bool) -> None:
-        """Note that a view of `version` has no value between the two keys, the higher one excluded."""
+        """Note that a view of `version` has no value between the two keys, excluding the higher key."""
         self._found[start, reverse] = end, version
         self._found.move_to_end((start, reverse))
         if len(self._found) > _GAPS:

@@ -9,8 +9,8 @@ garbage. The state machine then removes these keys from the tree, a few with eac
 
 For example, entry 500 drops table 7, and views are kept for 100 entries. Until entry 600, a transaction may still hold
 a view in which the table exists, so its rows stay. Then each entry removes up to `GARBAGE_PER_ENTRY` rows, and finally
-the note. Nobody writes new rows meanwhile, because table ids are never used again. (Should a record be newer than the
-watermark all the same, collection waits for it, so that no conflict is forgotten.)
+the note. Nobody writes new rows meanwhile, because table ids are never used again. (If a record is nevertheless newer
+than the watermark, collection waits for it, so that no conflict is forgotten.)
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Garbage:
     """The prefixes whose keys are garbage, in the order of collection: by version, then by prefix.
 
     Invariant (`check_invariants`): the content is what `Garbage(tree)` would read from the newest tree. So all nodes
-    remove the same keys with the same entry, restarted or not.
+    remove the same keys with the same entry, whether or not they have restarted.
     """
 
     __slots__ = ("_versions",)
@@ -56,7 +56,7 @@ class Garbage:
         return len(self._versions)
 
     def follow(self, writes: Sequence[Write], version: Version) -> None:
-        """Follow a transaction's writes, which are in key order; `version` is newer than all before."""
+        """Track a transaction's writes, which are in key order. `version` is newer than all earlier versions."""
         for key, value in writes[bisect_left(writes, (keyspace.GARBAGE,)) :]:
             if key >= _END:
                 return
@@ -87,4 +87,4 @@ class Garbage:
     def check_invariants(self, tree: Tree) -> None:
         """Compare this object with one that is rebuilt from the tree."""
         anew = Garbage(tree)
-        invariant(list(self._versions.items()) == list(anew._versions.items()), "the garbage follows the tree")
+        invariant(list(self._versions.items()) == list(anew._versions.items()), "the garbage list matches the tree")

@@ -26,7 +26,7 @@ history.
 Invariants:
 
 - The history of all versions since the watermark and the horizon is complete, so they can be read.
-- The oldest records are removed first: those before the watermark, and then, if there are too many, those that follow.
+- The oldest records are removed first: those before the watermark, and then, if there are too many, the next oldest.
   The horizon moves with them.
 - Removal depends only on the log's entries. Once there are too many records, each entry removes at least as many as it
   adds.
@@ -76,7 +76,7 @@ _KEY_AT: Final = len(_HISTORY) + _NUMBER_BYTES
 
 
 class History:
-    """Writes the history while entries are applied, and removes what is too old or too much.
+    """Writes the history while entries are applied, and removes records that are too old or over the limit.
 
     Attributes:
         horizon: versions before this one cannot be read.
@@ -144,7 +144,7 @@ class History:
                 yield
 
     def collect(self, editor: TreeEditor, version: Version, watermark: Version) -> Generator[None, None, None]:
-        """Remove a bounded part of what is too old or too much, with pauses, after entry `version` was applied."""
+        """After entry `version`, remove some of the records that are too old or over the limit. May pause."""
         left = max(TOMBSTONES_PER_ENTRY, 2 * self._replaced_now)
         self._replaced_now = 0
         new_horizon = 0
@@ -171,9 +171,9 @@ class History:
         """Compare this object with one that is rebuilt from the tree."""
         anew = History(tree, limit=self.limit)
         invariant(self._records == anew._records, "the number of records in the history is right")
-        invariant(self.horizon == anew.horizon, "the horizon follows the tree")
+        invariant(self.horizon == anew.horizon, "the horizon matches the tree")
         invariant(self._first == anew._first, "the oldest record of the history is known")
-        invariant(self._last_time_ms == anew._last_time_ms, "the newest sample of the time is known")
+        invariant(self._last_time_ms == anew._last_time_ms, "the newest time sample is known")
 
 
 def _first(tree: TreeReader) -> bytes | None:
@@ -189,7 +189,7 @@ def horizon(tree: TreeReader) -> Version:
 
 
 def version_at(view: ReadView, time_ms: int) -> Version | None:
-    """The newest version at that time, in ms since 1970; None if the samples in the view do not go back so far."""
+    """The newest version at that time, in ms since 1970; None if the samples in the view do not go back that far."""
     oldest = next(view.tree.scan(_TIMES, _TIMES_END), None)
     if oldest is None or _number(oldest[0][len(_TIMES) :]) > time_ms:
         return None
@@ -216,13 +216,13 @@ class HistoricView(ReadView):
     def scan_leaves(
         self, low: bytes, high: bytes | None, *, reverse: bool = False
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
-        """As `Tree.scan_leaves`, at this version."""
+        """Like `Tree.scan_leaves`, at this version."""
         for keys, records in self.tree.scan_leaves(low, high, reverse=reverse):
             found = [(key, self.record_at(key, record)[1]) for key, record in zip(keys, records, strict=True)]
             yield [key for key, value in found if value is not None], [value for _, value in found if value is not None]
 
     def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """As `scan_leaves`, but with decoded values. The rows that the decoder keeps are too new for this view."""
+        """Like `scan_leaves`, but with decoded values. The rows that the decoder keeps are too new for this view."""
         return ((keys, decoder.decode(values)) for keys, values in self.scan_leaves(low, high, reverse=reverse))
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:

@@ -21,7 +21,7 @@ HISTORY: Final = b"\xf1"
 
 DatabaseId: TypeAlias = int
 FIRST_DATABASE: Final[DatabaseId] = 0
-"""The database that is always there."""
+"""The database that always exists."""
 
 AREA_BYTES: Final = 5
 """Keys that have the same first 5 bytes are rows of one table, or entries of its indexes."""

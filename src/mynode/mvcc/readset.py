@@ -14,7 +14,7 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 """low <= key < high; high None means to the end."""
 
 _ITEM_OVERHEAD_BYTES: Final = 10
-"""The most that encoding adds to a key or a range."""
+"""The maximum encoding overhead of a key or a range."""
 
 
 @dataclass(slots=True)
@@ -27,7 +27,7 @@ class ReadSet:
     Attributes:
         keys: a dict used as an ordered set, so that the encoding does not depend on hash seeds.
         ranges: in the order of reading; never empty, but they may overlap.
-        present: keys that had a value. Only a deletion conflicts with them, not another value.
+        present: keys that had a value. A deletion conflicts with them; an update does not.
 
     Invariant: everything ever added is covered.
     """
@@ -38,13 +38,13 @@ class ReadSet:
     _size_bytes: int = field(default=0, init=False, repr=False, compare=False)
 
     def add_key(self, key: bytes) -> None:
-        """The transaction has read the value of `key`, or that there is none."""
+        """Record that the transaction has read `key`, whether or not it has a value."""
         if key not in self.keys:
             self.keys[key] = None
             self._grow(len(key))
 
     def add_present(self, key: bytes) -> None:
-        """The transaction has found that `key` has a value, and used nothing else of it."""
+        """Record that the transaction depends on the existence of `key`, but not on its value."""
         if key not in self.present and key not in self.keys:
             self.present[key] = None
             self._grow(len(key))
@@ -84,7 +84,7 @@ class ReadSet:
             self._coarsen()
 
     def _coarsen(self) -> None:
-        """Turn the set into disjoint ranges, and join the closest neighbours until it is half as large as it may be."""
+        """Turn the set into disjoint ranges, and join the closest neighbours until it is at half its limit."""
         ranges = _coalesce([*self.ranges, *((key, key + b"\0") for key in (*self.keys, *self.present))])
         while len(ranges) > 1 and (_size_of(ranges) > MAX_READ_SET_BYTES // 2 or len(ranges) > MAX_READ_SET_ITEMS // 2):
             ranges = _join_closest(ranges)

@@ -1,4 +1,4 @@
-"""How much of the past is kept. This is replicated state, which ALTER SYSTEM changes.
+"""How much history is kept. This is replicated state, which ALTER SYSTEM changes.
 
 The tree has a record of it once it has been changed for the first time:
 
@@ -34,7 +34,7 @@ _NUMBER_BYTES: Final = 8
 
 
 class Retention(Frozen):
-    """How many entries back the past is kept (`entries`), but not from before version `floor`."""
+    """History is kept for the last `entries` log entries, but never from before version `floor`."""
 
     entries: int = RETENTION_ENTRIES
     floor: Version = 0

@@ -24,7 +24,7 @@ class Tombstones:
     Tombstones of the catalog are never removed (see `keyspace.CATALOG`).
 
     Invariant (`check_invariants`): the content is what `Tombstones(tree)` would read from the newest tree. So all nodes
-    remove the same tombstones with the same entry, restarted or not.
+    remove the same tombstones with the same entry, whether or not they have restarted.
     """
 
     __slots__ = ("_versions",)
@@ -41,7 +41,7 @@ class Tombstones:
         return len(self._versions)
 
     def follow(self, writes: Sequence[Write], version: Version) -> None:
-        """Follow a transaction's writes, or a part of them, in key order; `version` is newer than all before."""
+        """Track some or all of a transaction's writes, in key order. `version` is newer than all earlier versions."""
         versions = self._versions
         for key, value in writes:
             if versions:
@@ -66,4 +66,4 @@ class Tombstones:
     def check_invariants(self, tree: Tree) -> None:
         """Compare this object with one that is rebuilt from the tree."""
         anew = Tombstones(tree)
-        invariant(list(self._versions.items()) == list(anew._versions.items()), "the tombstones follow the tree")
+        invariant(list(self._versions.items()) == list(anew._versions.items()), "the tombstones match the tree")

@@ -17,7 +17,7 @@ Item: TypeAlias = tuple[bytes, bytes]
 
 
 class _Walk:
-    """How far an open scan has come: to `last`, the last key that it returned, or through all of its range (`done`)."""
+    """The progress of an open scan: the `last` key that it returned, and whether it is `done` with its range."""
 
     __slots__ = ("done", "high", "last", "low", "reverse")
 
@@ -54,7 +54,7 @@ class Transaction:
         view: the attribute is missing between `let_go_of_view` and `see`; the transaction can then only be proposed.
         version: the version of the view.
         database: the database in which its statements look up names.
-        take_id: returns an id for a new table or index; None: it comes from the catalog, and concurrent ones conflict.
+        take_id: returns an id for a new table or index; if None, ids come from the catalog, which can conflict.
     """
 
     __slots__ = ("_open_walks", "_reads", "database", "record_reads", "take_id", "version", "view", "writes")
@@ -108,8 +108,9 @@ class Transaction:
         return self.view.get(key)
 
     def exists(self, key: bytes) -> bool:
-        """Whether `key` has a value. If it has, only its deletion conflicts with this transaction, not another
-        value."""
+        """Whether `key` has a value. If so, deleting the key conflicts with this transaction, but updating it does
+        not.
+        """
         if key in self.writes.values:
             return self.writes.values[key] is not None
         found = self.view.get(key) is not None
@@ -118,7 +119,7 @@ class Transaction:
         return found
 
     def read_again(self, key: bytes) -> bytes | None:
-        """As `get`, but for a key that the read set already covers."""
+        """Like `get`, but for a key that the read set already covers."""
         if key in self.writes.values:
             return self.writes.values[key]
         return self.view.get(key)
@@ -127,7 +128,7 @@ class Transaction:
         """Set `key`.
 
         Raises:
-            ProgramLimitExceededError: the transaction would be larger than `limits.MAX_TRANSACTION_BYTES`.
+            ProgramLimitExceededError: the transaction would be larger than `limits.MAX_WRITES_BYTES`.
         """
         self.writes.put(key, value)
 
@@ -172,7 +173,7 @@ class Transaction:
         decoder: Decoder | None = None,
         all_keys: bool = True,
     ) -> Iterator[Run]:
-        """As `scan`, but in runs, which the caller must not change; the last run can be empty.
+        """Like `scan`, but in runs, which the caller must not change; the last run can be empty.
 
         Args:
             first: how many items the first run has. Each run is twice as long as the one before, up to `longest`.
@@ -247,7 +248,7 @@ def _resized(leaves: Iterator[Run], size: int, longest: int) -> Iterator[Run]:
 
 
 def _merge(items: Iterator[Item], own: list[Write], *, reverse: bool) -> Iterator[Item]:
-    """`items` as the writes in `own` change them, both in the same order.
+    """`items` with the writes in `own` merged in. Both must be in the same order.
 
     For example, (a, 1) (b, 2) (d, 4) with the writes b = None and c = 3 become (a, 1) (c, 3) (d, 4).
     """

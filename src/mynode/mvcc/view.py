@@ -38,7 +38,7 @@ class ReadView:
     def scan_leaves(
         self, low: bytes, high: bytes | None, *, reverse: bool = False
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
-        """As `scan`, but a leaf at a time: parallel lists, perhaps empty, which the caller must not change."""
+        """Like `scan`, but a leaf at a time: parallel lists, perhaps empty, which the caller must not change."""
         start, end = (high, low) if reverse else (low, high)
         if start is not None:
             begin = self.gaps.end(self.tree, self.version, start, reverse=reverse)
@@ -60,7 +60,7 @@ class ReadView:
             self.gaps.note(self.version, start, end, reverse=reverse)
 
     def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """As `scan_leaves`, but with decoded values."""
+        """Like `scan_leaves`, but with decoded values."""
         return decoder.scan(self.tree, low, high, reverse=reverse)
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:

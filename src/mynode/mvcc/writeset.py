@@ -13,10 +13,10 @@ Write: TypeAlias = tuple[bytes, bytes | None]
 """A key and its new value; None deletes."""
 
 _WRITE_OVERHEAD_BYTES: Final = 10
-"""The most that encoding adds to a key and its value."""
+"""The maximum encoding overhead of a key and its value."""
 
 _Before: TypeAlias = tuple[bytes | None, ...]
-"""A key's write before the first one after a savepoint, as a tuple of one; an empty tuple if there was no write."""
+"""What the write set held for a key at a savepoint: a 1-tuple, or an empty tuple if the key was not written."""
 
 
 class WriteSet:
@@ -153,9 +153,11 @@ class WriteSet:
         size_bytes = sum(len(key) + len(value or b"") + _WRITE_OVERHEAD_BYTES for key, value in self.values.items())
         invariant(self.size_bytes == size_bytes, "the size of a write set is the sum of its writes")
         undo_bytes = sum(_length(before) for undo in self._undo for before in undo.values())
-        invariant(self._undo_bytes == undo_bytes, "the size of what can be undone is the sum of it")
-        invariant(all(undo.keys() <= self.values.keys() for undo in self._undo), "what can be undone was written")
-        invariant(self._sorted_keys in (None, sorted(self.values)), "the sorted keys are those written")
+        invariant(self._undo_bytes == undo_bytes, "the undo size is the sum of the undo records")
+        invariant(
+            all(undo.keys() <= self.values.keys() for undo in self._undo), "every undo record belongs to a written key"
+        )
+        invariant(self._sorted_keys in (None, sorted(self.values)), "the sorted keys are the written keys")
 
 
 def _length(before: _Before) -> int:

@@ -3,12 +3,12 @@
 | type                      | bytes                                                                              |
 |---------------------------|------------------------------------------------------------------------------------|
 | boolean                   | 1: 0 or 1                                                                          |
-| smallint, integer, bigint | 2, 4, 8: two's complement, the highest byte first, as all numbers here             |
+| smallint, integer, bigint | 2, 4, 8: two's complement, big endian like all numbers here                        |
 | real, double precision    | 4, 8: IEEE 754                                                                     |
 | numeric                   | count, weight, sign, scale (2 bytes each), then digits of base 10,000 (2 each)     |
-| text and its kin          | UTF-8                                                                              |
+| text types                | UTF-8                                                                              |
 | date                      | 4: days since 2000-01-01                                                           |
-| timestamps                | 8: microseconds since 2000-01-01 00:00, of those with a time zone in UTC           |
+| timestamps                | 8: microseconds since 2000-01-01 00:00, in UTC if with a time zone                 |
 | time                      | 8: microseconds since midnight                                                     |
 | time with time zone       | the same, then 4: seconds west of UTC                                              |
 | interval                  | 8: microseconds; 4: days; 4: months                                                |
@@ -18,8 +18,8 @@
 Example of numeric: -12345.67 has the digits 1, 2345 and 6700. The first counts 10,000 ** 1, so the weight is 1; the
 sign is 0x4000 and the scale 2: 0003 0001 4000 0002 0001 0929 1A2C.
 
-An array has numbers of 4 bytes: how many dimensions, whether there are NULLs, the oid of the elements' type; of each
-dimension its length and its first subscript; then each element's length, -1 for NULL, and its bytes.
+An array begins with 4-byte numbers: the number of dimensions, whether there are NULLs, the oid of the element type, and
+the length and first subscript of each dimension. Then each element follows as its length (-1 for NULL) and its bytes.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ def decode_int(size: int) -> Callable[[bytes], int]:
 
 
 def encode_oid(value: int) -> bytes:
-    """An OID as 4 bytes without a sign."""
+    """An OID as an unsigned 4-byte integer."""
     return value.to_bytes(4, "big")
 
 
@@ -244,7 +244,7 @@ _NULL_LENGTH: Final = -1
 
 
 def encode_array(element_oid: int, encode: Callable[[Any], bytes]) -> Callable[[Array], bytes]:
-    """The encoder for arrays of this type. `encode` is the one for its elements."""
+    """The encoder for arrays of this type. `encode` encodes its elements."""
 
     def encode_all(array: Array) -> bytes:
         sizes, flat = dimensions(array), list(elements(array))

@@ -15,21 +15,21 @@ from mynode.postgres.exchange import RECEIVE_BYTES
 
 
 async def encrypted(stream: trio.abc.Stream, context: ssl.SSLContext) -> trio.SSLStream[trio.abc.Stream]:
-    """The stream with TLS, after the handshake. Raises `trio.BrokenResourceError` if the client cannot do it."""
-    # PostgreSQL's and HTTP's messages have their lengths, so clients may leave without saying goodbye.
+    """Wrap the stream in TLS. Raises `trio.BrokenResourceError` if the handshake fails."""
+    # PostgreSQL and HTTP messages carry their lengths, so clients may disconnect without a TLS close_notify.
     secured = trio.SSLStream(stream, context, server_side=True, https_compatible=True)
     await secured.do_handshake()
     return secured
 
 
 class ClientStream:
-    """A `ByteStream` over TCP, or over TLS if `stream` is that or after `encrypt`."""
+    """A `ByteStream` over TCP or TLS. `encrypt` switches from the first to the second."""
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
 
     async def receive_some(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
-        """Wait first and read then: right after a reply, a read would find nothing and waste a system call."""
+        """Wait before reading: right after a reply, a read would find nothing and waste a system call."""
         stream = self._stream
         if type(stream) is trio.SocketStream and (descriptor := stream.socket.fileno()) >= 0:
             await trio.lowlevel.wait_readable(descriptor)
@@ -62,7 +62,7 @@ class ClientStream:
         return isinstance(self._stream, trio.SSLStream)
 
     async def encrypt(self, context: ssl.SSLContext, *, nothing_waits: bool) -> None:
-        """Change to TLS. The client must not have sent anything else before (CVE-2021-23214): `nothing_waits`."""
+        """Switch to TLS. `nothing_waits` confirms that no unencrypted data is buffered (CVE-2021-23214)."""
         invariant(not self.is_encrypted, "a connection changes to TLS once")
         if not nothing_waits:
             raise ProtocolViolationError("received unencrypted data after SSL request")

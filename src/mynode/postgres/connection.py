@@ -76,8 +76,8 @@ _FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
 class PostgresConnection:
     """One client's connection, after its start-up.
 
-    Invariant: while statements run ahead (see `portals`), no request is carried out that needs a reply of the session,
-    or that creates or removes something with a name: an earlier error would prevent that.
+    Invariant: while statements run ahead (see `portals`), requests must wait if they need a reply from the session, or
+    create or remove a named object. An error in an earlier statement would cancel them.
     """
 
     def __init__(self, exchange: Exchange, session: PostgresSession) -> None:
@@ -95,7 +95,7 @@ class PostgresConnection:
 
         Raises:
             SynchronizationLostError: the client sent something that cannot be understood.
-            ShuttingDownError: the node stops.
+            ShuttingDownError: the node is stopping.
         """
         self._ready()
         while True:
@@ -243,7 +243,7 @@ class PostgresConnection:
     async def _has_forgotten(self, sql: str) -> bool:
         """Forget a prepared statement of the protocol if this SQL deallocates it, as some drivers do.
 
-        Returns whether that was all. DEALLOCATE ALL and DISCARD ALL must also run in the session.
+        Returns whether nothing more needs to be done. DEALLOCATE ALL and DISCARD ALL must also run in the session.
         """
         if _FORGETS.match(sql) is None:
             return False
@@ -256,7 +256,7 @@ class PostgresConnection:
         return False
 
     def _keep(self, new: Statement | Portal) -> None:
-        """Count its memory. What was removed is subtracted from time to time."""
+        """Count the memory of a new statement or portal. Removed ones are subtracted from time to time."""
         self._new_bytes += new.kept_bytes
         if self._new_bytes > _COUNTED_BYTES:
             self._new_bytes = 0
@@ -338,7 +338,7 @@ class PostgresConnection:
             and following.portal == name
             and portal.completion is None
         ):
-            portal.tells_columns = True  # They come with the rows. This saves a request to the session.
+            portal.tells_columns = True  # Send the columns with the rows, which saves a request to the session.
         else:
             _, columns = await self._description(portal.statement)
             portal.statement.known_columns = columns

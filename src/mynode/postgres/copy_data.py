@@ -118,7 +118,9 @@ class TextReader:
     def _lines(self) -> Iterator[str]:
         if not (self._has_line or (self._is_at_end and self._data)):
             if len(self._data) > MAX_REQUEST_FRAME_BYTES:
-                raise ProgramLimitExceededError(f"a line of the copy has more than {MAX_REQUEST_FRAME_BYTES:,} bytes")
+                raise ProgramLimitExceededError(
+                    f"a line of the COPY data has more than {MAX_REQUEST_FRAME_BYTES:,} bytes"
+                )
             return
         self._has_line = False
         end = len(self._data) if self._is_at_end else self._data.rfind(b"\n") + 1
@@ -150,7 +152,7 @@ class TextReader:
             self._begun_bytes = 0
             return whole
         if self._begun_bytes > MAX_REQUEST_FRAME_BYTES:
-            raise ProgramLimitExceededError(f"a row of the copy has more than {MAX_REQUEST_FRAME_BYTES:,} bytes")
+            raise ProgramLimitExceededError(f"a row of the COPY data has more than {MAX_REQUEST_FRAME_BYTES:,} bytes")
         return None
 
     def _is_open(self, line: str) -> bool:
@@ -315,7 +317,7 @@ class BinaryReader:
 
 
 def _chosen(names: Sequence[str] | None, columns: Sequence[str]) -> frozenset[int]:
-    """The positions of the named columns. None means all of them."""
+    """The indexes of the named columns. None means all of them."""
     if names is None:
         return frozenset(range(len(columns)))
     for name in names:

@@ -2,9 +2,9 @@
 
     client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 1,000 rows at a time ─► the session
 
-All rows of a COPY FROM are one transaction: the client's, or one of their own. So they cannot be more than
-`limits.MAX_WRITES_BYTES`. Only if `copy_from_atomic_enabled` is off, each INSERT is committed at once. The node
-reports how many rows of an INSERT succeeded. So an error belongs to the next row, whose line is known.
+All rows of a COPY FROM are one transaction: the client's, or one of their own. So they cannot exceed
+`limits.MAX_WRITES_BYTES`. But if `copy_from_atomic_enabled` is off, each INSERT is committed at once. The node reports
+how many rows of an INSERT succeeded. So an error belongs to the next row, whose line is known.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 
 
 def is_copy(sql: str) -> bool:
-    """Whether the statement is a COPY. This is fast for others."""
+    """Whether the statement is a COPY. Other statements are ruled out quickly."""
     return len(sql) <= MAX_STATEMENT_BYTES and _IS_COPY.match(sql) is not None
 
 
@@ -196,7 +196,7 @@ class _Insert:
                 if len(self._waiting) >= ROWS_AT_ONCE or self._waiting_bytes >= MAX_APPEND_BYTES:
                     await self._insert()
         except SqlError as error:
-            while self._waiting:  # An earlier line may also have an error. Then this one is reported.
+            while self._waiting:  # If an earlier line also has an error, report that error instead.
                 await self._insert()
             raise self._failed(ErrorInfo.of(error), self._reader.line) from error
 
@@ -252,7 +252,8 @@ def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
 def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     """What is inserted for one row of data.
 
-    A condition sees the values with the types of their columns, but without length: a cast would cut them silently.
+    A condition sees the values with the types of their columns, but without length limits: a cast would truncate them
+    silently.
     """
     if not copy.condition:
         return f"VALUES ({', '.join(f'${number}' for number in range(1, len(columns) + 1))})"

@@ -14,16 +14,16 @@ from mynode.postgres.requests import Close, Flush, Request, RequestReader, Sync
 RECEIVE_BYTES: Final = 64 * 1024
 SEND_BYTES: Final = 64 * 1024
 READ_AT_ONCE: Final = 1_000
-"""Small requests are a few bytes long, and reading all that can arrive together would take too long."""
+"""A request can be just a few bytes long, so parsing all that arrive together could take too long."""
 ANSWERED_AT_ONCE: Final = 64
-"""After so many requests, other tasks run."""
+"""After this many requests, other tasks run."""
 
 
 class ByteStream(Protocol):
     """A connected socket, such as `trio.SocketStream`."""
 
     async def receive_some(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
-        """The next bytes; none at the end."""
+        """The next bytes; empty at the end of the stream."""
 
     async def send_all(self, data: bytes | bytearray | memoryview) -> None:
         """Send all of these bytes."""

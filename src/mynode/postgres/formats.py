@@ -1,4 +1,4 @@
-"""The text and the binary format of values in messages, by PostgreSQL's numbers for the types."""
+"""The text and binary formats of values in messages, by type oid."""
 
 from __future__ import annotations
 
@@ -178,7 +178,7 @@ def _shape(columns: tuple[ColumnInfo, ...], formats: tuple[int, ...]) -> tuple[b
 
 
 def spread(formats: Sequence[int], count: int, what: str) -> Sequence[int]:
-    """A format for each value. No formats mean text for all values, and one format applies to all of them."""
+    """A format for each value. An empty list means text for all values, and one format applies to all of them."""
     if len(formats) == count:
         return formats
     if len(formats) > 1:
@@ -190,7 +190,7 @@ def spread(formats: Sequence[int], count: int, what: str) -> Sequence[int]:
 
 
 def type_name_of(oid: int) -> str | None:
-    """The name of the type with this number. 0 returns None: the statement decides.
+    """The name of the type with this oid; None for 0, which lets the statement decide.
 
     Raises `FeatureNotSupportedError` if MyNode has no such type.
     """
@@ -207,14 +207,14 @@ def bound_types(oids: tuple[int, ...]) -> TypeNames:
 
 
 def oid_of(type_name: str) -> int:
-    """PostgreSQL's number for the type with this name."""
+    """The oid of the type with this name."""
     return _column_type(type_name).oid
 
 
 def parameter(data: bytes | None, oid: int, *, is_binary: bool) -> Value:
     """The value of a parameter. Raises an `SqlError` if it is invalid.
 
-    The text of a parameter with an unknown type stays text, because the statement decides about its type.
+    The text of a parameter with an unknown type stays text, because the statement determines its type.
     """
     if data is None:
         return None
@@ -226,7 +226,7 @@ def parameter(data: bytes | None, oid: int, *, is_binary: bool) -> Value:
 
 
 _AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN)
-"""The types whose values stay text here. JSON is read when the statement runs, because this can take long."""
+"""The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""
 
 
 def _known_type(oid: int) -> SqlType:

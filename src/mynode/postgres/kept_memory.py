@@ -1,7 +1,7 @@
 """Bounds what the PostgreSQL clients of a node keep in its memory without running a statement.
 
 This is what is left between two requests: an incomplete request, prepared statements, and portals with their
-parameters. One request can have 16 MiB, so a thousand clients could fill the node's memory with beginnings of requests.
+parameters. One request can have 16 MiB, so a thousand clients could fill the node's memory with incomplete requests.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ ENTRY_BYTES: Final = KIB
 
 @dataclass(slots=True, eq=False)
 class Share:
-    """What one client keeps.
+    """The memory held for one client.
 
     Attributes:
         incomplete_bytes: the request that has not arrived completely.

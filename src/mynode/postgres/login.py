@@ -1,4 +1,4 @@
-"""Logs a PostgreSQL client in: by its certificate, by SCRAM-SHA-256 (see `base.scram`), or without a proof."""
+"""Logs a PostgreSQL client in: by its certificate, by SCRAM-SHA-256 (see `base.scram`), or on trust."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ async def log_in(stream: ByteStream, reader: RequestReader, logins: Logins, call
 
 
 async def _answer(stream: ByteStream, reader: RequestReader) -> bytes:
-    """The client's next message, which must be a short one about its password."""
+    """The client's next message, which must be a short password message."""
     while True:
         for request in reader.requests():
             if isinstance(request, Password):

@@ -22,10 +22,10 @@ _TURN: Final = trio.lowlevel.RunVar[trio.Lock]("the turn of the connections")
 async def in_turns(length: int, work: Callable[[], T]) -> T:
     """Run sync work that calls `pause_if_due`, and let other tasks run at each pause.
 
-    `length` is that of the text or data which the work reads. If it is short, the work cannot take long.
+    `length` is the size of the work's input. Short input cannot take long.
 
-    It waits for its turn, also after each pause. So the long work of all connections together delays other tasks no
-    more than that of one connection.
+    The work waits for its turn at the start and after each pause. So many connections together delay other tasks no
+    more than a single one does.
     """
     if length <= PORTION:
         return work()

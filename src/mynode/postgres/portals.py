@@ -48,8 +48,8 @@ class Statement:
     """A statement that `Parse` has prepared.
 
     Attributes:
-        declared: the numbers of the types that the client has declared for the parameters; 0 where the server decides.
-        description: the numbers of the types of all parameters, and the columns, after the session was asked for them.
+        declared: the oids of the types that the client has declared for the parameters; 0 where the server decides.
+        description: the type oids of all parameters, and the columns, after the session was asked for them.
         used: how many of these parameters the statement has. A client can declare more, and then sends values for them.
         known_columns: the columns that were last described to the client. Drivers remember them.
     """
@@ -62,7 +62,7 @@ class Statement:
 
     @cached_property
     def can_run_ahead(self) -> bool:
-        """Whether it cannot change how later requests are read."""
+        """Whether the statement has no effect on how later requests are read."""
         return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
 
     @property
@@ -110,7 +110,8 @@ class Portals:
     """Runs the portals of one client.
 
     Invariants: `_ahead` has the portals that run ahead, in order and at most `AHEAD_AT_MOST`, each with the messages
-    before its result. `Exchange.replies` has those after the last result, so nothing may be sent before `settle`.
+    before its result. `Exchange.replies` has the messages after the last result, so nothing may be sent before
+    `settle`.
     """
 
     def __init__(self, exchange: Exchange, session: PostgresSession) -> None:
@@ -141,7 +142,7 @@ class Portals:
         return True
 
     async def settle(self) -> None:
-        """Wait for the results of all statements that run ahead, and put each in its place.
+        """Wait for the results of all statements that run ahead, and queue them in order with the other messages.
 
         Raises the error of the first statement that fails. The messages after it are dropped.
         """
@@ -156,7 +157,7 @@ class Portals:
         self._exchange.replies += last
 
     def tell_columns(self, columns: Sequence[ColumnInfo], formats: Sequence[int]) -> Sequence[Encode]:
-        """Send the columns of a result, or that it has none. Returns their encoders."""
+        """Describe the columns of a result to the client, or report that it has none. Returns their encoders."""
         if not columns:
             self._exchange.replies += replies.NO_ROWS
             return ()

@@ -40,7 +40,7 @@ class WireColumn(Frozen):
     """A column in the message `T`.
 
     Attributes:
-        type_size: the bytes of a value; -1 if they differ.
+        type_size: the size of a value in bytes; -1 if it varies.
         modifier: PostgreSQL's `atttypmod`; -1 for none.
         is_binary: whether its values are sent in the binary format.
         table: the oid of the column's table; 0 for an expression.
@@ -71,17 +71,17 @@ AUTHENTICATED: Final = message(b"R", _INT32.pack(0))
 
 
 def sasl_mechanisms(name: str) -> bytes:
-    """Asks the client to prove that it knows its password, in this way."""
+    """Asks the client to authenticate with this SASL mechanism."""
     return message(b"R", _INT32.pack(10) + name.encode() + b"\0\0")
 
 
 def sasl_continue(text: str) -> bytes:
-    """A message of the exchange."""
+    """An intermediate message of the SASL exchange."""
     return message(b"R", _INT32.pack(11) + text.encode())
 
 
 def sasl_final(text: str) -> bytes:
-    """The last message of the exchange."""
+    """The last message of the SASL exchange."""
     return message(b"R", _INT32.pack(12) + text.encode())
 
 
@@ -165,7 +165,7 @@ def copy_out(column_count: int, *, is_binary: bool) -> bytes:
 
 
 def copy_data(data: bytes) -> bytes:
-    """`d`: a piece of this data."""
+    """`d`: a piece of COPY data."""
     return message(b"d", data)
 
 

@@ -86,7 +86,7 @@ class Parse(Frozen):
 
     Attributes:
         statement: its name; empty for the unnamed one.
-        parameter_types: the numbers of the parameters' types. The server decides where they are 0 or missing.
+        parameter_types: the oids of the parameters' types. The server decides where they are 0 or missing.
     """
 
     statement: str
@@ -98,10 +98,9 @@ class Bind(Frozen):
     """Creates a portal: a prepared statement with its parameters.
 
     Attributes:
-        formats: those of `values`: 0 for text, 1 for binary. None at all mean text, and one format applies to all
-            values.
+        formats: 0 for text or 1 for binary, for each value. If empty, all are text; a single format applies to all.
         values: the encoded parameters. None is NULL.
-        result_formats: those of the result's columns, likewise.
+        result_formats: the same for the result's columns.
     """
 
     portal: str
@@ -147,7 +146,7 @@ class CopyData(Frozen):
 
 
 class CopyDone(Frozen):
-    """The end of this data."""
+    """The end of the data of a COPY FROM."""
 
 
 class CopyFail(Frozen):
@@ -157,7 +156,7 @@ class CopyFail(Frozen):
 
 
 class Password(Frozen):
-    """A password that ends with NUL, or a part of a SASL exchange. This depends on the server's question."""
+    """A NUL-terminated password or a part of a SASL exchange, depending on what the server asked for."""
 
     data: bytes
 
@@ -220,7 +219,7 @@ class RequestReader:
 
     @property
     def is_empty(self) -> bool:
-        """Whether no bytes wait.
+        """Whether no bytes are buffered.
 
         This must be true before TLS begins: other bytes could come from an attacker (CVE-2021-23214).
         """
@@ -247,7 +246,7 @@ class RequestReader:
     def requests(self) -> Iterator[Request]:
         """All complete requests.
 
-        Raises `SynchronizationLostError` if there is none, and what has arrived cannot become one.
+        Raises `SynchronizationLostError` if the buffered bytes cannot be the start of a request.
         """
         buffer = self._buffer
         start = 0
@@ -261,7 +260,7 @@ class RequestReader:
                 end = start + 1 + length
                 if len(buffer) < end:
                     break
-                # A view saves a copy of much data, but takes longer for little.
+                # A memoryview avoids copying a large body, but is slower for a small one.
                 body = bytes((buffer if length <= PORTION else memoryview(buffer))[start + 5 : end])
                 kind = buffer[start]
                 start = end
@@ -404,7 +403,7 @@ def _parse_parse(fields: _Fields) -> Parse:
 
 
 def _parse_sync(fields: _Fields) -> Sync:
-    fields.rest()  # With an error instead of the `Sync`, the client would wait for ever.
+    fields.rest()  # If an error replaced the `Sync`, the client would wait for ever.
     return Sync()
 
 

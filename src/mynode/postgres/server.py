@@ -37,7 +37,7 @@ from mynode.sql.syntax.keywords import string_literal
 log = structlog.get_logger(__name__)
 
 OPENING_TIMEOUT_S: Final = 10.0
-"""The time for a client's start-up."""
+"""The time limit for a client's start-up."""
 GOODBYE_TIMEOUT_S: Final = 0.5
 _RECEIVE_BYTES: Final = 4_096
 _NOTHING: Final = nullcontext()
@@ -192,7 +192,7 @@ async def _enter(session: PostgresSession, database: str, user: str) -> None:
 
 
 async def _say_goodbye(stream: ByteStream, info: ErrorInfo) -> None:
-    """Tell the client why its connection ends, if it still reads."""
+    """Tell the client why its connection ends, if it is still reading."""
     with (
         trio.move_on_after(GOODBYE_TIMEOUT_S, shield=True),
         suppress(trio.BrokenResourceError, trio.ClosedResourceError),
@@ -215,7 +215,7 @@ def _user(parameters: Mapping[str, str]) -> str:
 def _database(parameters: Mapping[str, str]) -> str:
     """The client's database.
 
-    Without one, it is the database with the user's name, as in PostgreSQL.
+    The default is the database with the user's name, as in PostgreSQL.
     """
     if parameters.get("replication", "false") not in ("false", "off", "no", "0"):
         raise FeatureNotSupportedError("PostgreSQL's replication protocol is not supported")

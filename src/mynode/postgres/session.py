@@ -1,8 +1,8 @@
 """The SQL session of one PostgreSQL client, with PostgreSQL's rules for transactions.
 
 In PostgreSQL, all statements up to the next "ready for a query" are one transaction, even without BEGIN. Usually this
-is a single statement, and then it runs here without a transaction block, too. Only if another one follows, the session
-begins an implicit transaction, of which the client knows nothing:
+is a single statement, and then it runs here without a transaction block, too. If another statement follows, the session
+begins an implicit transaction, which the client does not see:
 
 | the client sends                             | the session runs                                         |
 |----------------------------------------------|----------------------------------------------------------|
@@ -179,8 +179,8 @@ class PostgresSession:
         """The next reply to the statement.
 
         Raises:
-            StatementFailed: this is the final reply, and an error.
-            ShuttingDownError: the node stops. No more replies follow.
+            StatementFailed: the final reply is an error.
+            ShuttingDownError: the node is stopping. No more replies follow.
         """
         while not self._replies:
             replies = await self._connection.replies()
@@ -198,7 +198,7 @@ class PostgresSession:
         return reply
 
     def _settle(self, reported: Mapping[str, str]) -> None:
-        """Texts are read and written in this task, also in the time zone that the session has set."""
+        """This task also parses and formats values, so it must follow the session's settings, such as the time zone."""
         if reported != self._reported:
             self._reported = reported
             use_session_zone(zone_named(reported["timezone"]))
@@ -217,7 +217,7 @@ class PostgresSession:
         return await self.next_reply()
 
     async def fail_transaction(self) -> None:
-        """Let the client's transaction fail, if it has not: after any error, PostgreSQL allows only a rollback.
+        """Mark the client's transaction as failed: after any error, PostgreSQL allows only a rollback.
 
         The session does not know of errors that were found here, such as a wrong parameter. It gets a text that is not
         SQL instead, since a syntax error fails the transaction, too.
@@ -229,7 +229,7 @@ class PostgresSession:
     # --- implicit transactions ---------------------------------------------------------------------------------------
 
     async def enter(self, sql: str, *, is_last: bool) -> bool:
-        """Begin or leave an implicit transaction, as this statement needs it. Call this before each statement.
+        """Begin or leave an implicit transaction, as this statement requires. Call this before each statement.
 
         Returns whether the statement itself is done: it is a BEGIN, and the implicit transaction becomes the client's.
 

@@ -35,8 +35,8 @@ sender's stream is closed.
 | *Removed          | index                     | from 1                                                         |
 
 *: only a leader sends it. If another node is known to lead the term, the message is refused whatever it contains. A
-leader's message of an earlier term may be out of date and is not checked; an answer is checked only in the term of its
-request. `raft_codec` has already checked types and ranges.
+leader's message from an earlier term may be out of date and is not checked; an answer is checked only in the term of
+its request. `raft_codec` has already checked types and ranges.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ _COMMAND: Final = EntryKind.COMMAND
 def objection(
     state: NodeState, term_before: Term, leadership: Leadership | None, sender: NodeId, message: Message
 ) -> str | None:
-    """Why no correct node can have sent the message; None if one can.
+    """The reason why no correct node could have sent the message; None if the message is plausible.
 
     `term_before` is this node's term before the running step, so that several messages in one step cannot raise it
     further than a single message may.
@@ -100,7 +100,9 @@ def objection(
 def _objection_to_leader(
     state: NodeState, sender: NodeId, message: AppendRequest | Heartbeat | SnapshotChunk | TimeoutNow | Removed
 ) -> str | None:
-    """Check a leader's message of this term or a later one. Such a leader has every entry committed here (Figure 3)."""
+    """Check a leader's message from this term or a later one. Such a leader has every entry committed here (Figure
+    3).
+    """
     if message.term == state.term and state.leader not in (None, sender):
         return f"it claims to lead term {message.term}, but node {state.leader} does"
     match message:

@@ -39,7 +39,7 @@ class RaftConfig:
     caught_up_entries: int = limits.CAUGHT_UP_ENTRIES
     follower_patience_ticks: int = limits.FOLLOWER_PATIENCE_TICKS
     promise_ms: int = 0
-    """How long this node gives no vote after it heard from a leader; 0 promises nothing. Without `lease_reads`, this
+    """How long this node refuses to vote after hearing from a leader; 0 promises nothing. Without `lease_reads`, this
     holds only after a restart, since `lease_reads` may have been set before.
 
     `election_ticks` ticks must take at least this long by the node's clock.
@@ -59,7 +59,7 @@ class Restored:
       whole log.
     - `applied_index`: the state machine has applied everything up to here; delivery continues after it.
     - `snapshot`: the newest snapshot that can be sent to a follower. The log begins at most one entry after it and does
-      not end before it. (A log that a crash kept from being replaced by a snapshot has been emptied.)
+      not end before it. (If a crash interrupted the installation of a snapshot, the old log has been emptied by now.)
     - `configs`: the log's entries of kind CONFIG that are before the tail.
     """
 

@@ -193,7 +193,7 @@ class RaftCore:
 
     @property
     def membership_index(self) -> LogIndex:
-        """The index of the entry that brought `membership`."""
+        """The index of the entry that contains `membership`."""
         return self._state.memberships.newest_index
 
     def status(self) -> RaftStatus:
@@ -240,7 +240,7 @@ class RaftCore:
             return
         if sender == state.node_id or self._tell_removed(sender, message):
             return
-        if message.term < state.term and not isinstance(message, ForwardProposals):  # proposals fit any term
+        if message.term < state.term and not isinstance(message, ForwardProposals):  # valid in any term
             self._receive_from_earlier_term(sender, message)
             return
         if message.term > state.term and self._is_term_to_enter(message):
@@ -359,7 +359,7 @@ class RaftCore:
         return True
 
     def _told_removed(self, index: LogIndex) -> None:
-        """Leave, unless this node has a newer configuration, by which it may have been added again."""
+        """Leave, unless this node has a newer configuration, in which it may have been added again."""
         state = self._state
         newest = state.memberships.newest_index
         if index > newest or (index == newest and state.node_id not in state.membership.members):
@@ -442,7 +442,7 @@ class RaftCore:
     # --- roles and terms ---------------------------------------------------------------------------------------------
 
     def _enter_term(self, term: Term) -> None:
-        """A message shows a later term: become a follower there, with no vote given and no leader known yet."""
+        """A message shows a later term: become a follower in that term, with no vote cast and no leader known yet."""
         if self._state.role is Role.LEADER:
             self._step_down(Cause.HIGHER_TERM)
         else:

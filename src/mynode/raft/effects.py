@@ -115,7 +115,7 @@ class RejectReason(Enum):
     """Why a proposal or a read was rejected."""
 
     NO_LEADER = "no leader is known"
-    BUSY = "too many writes wait to be committed"
+    BUSY = "too many writes are waiting to be committed"
     SHUTTING_DOWN = "the node is stopping"
 
 
@@ -137,7 +137,7 @@ class TransferRefusal(Enum):
     """Why leadership was not handed over."""
 
     NOT_LEADER = "this node does not lead"
-    LEADS_ALREADY = "it leads already"
+    LEADS_ALREADY = "it is already the leader"
     UNKNOWN_NODE = "no member has this id"
     LEARNER = "a learner cannot lead"
     NO_OTHER_VOTER = "there is no other voter"
@@ -179,7 +179,7 @@ class Effects(msgspec.Struct):
     - `committed`: entries for the state machine, in order, each exactly once. A quorum holds them, and so does this
       node's disk.
     - `read_ready`, `rejected`: answers to local clients.
-    - `leader_change`: for everyone who shows or follows the leader.
+    - `leader_change`: the role, the term or the known leader has changed.
     - `more_committed`: `committed` reached its bound; call `step` again soon, without events if there are none.
     - `membership`: the configuration in use changed, by a new entry or by a truncation. Open links to its members. Keep
       links to removed nodes for about an election timeout, so that they learn of their removal.

@@ -1,7 +1,7 @@
 """Elections: timeouts and votes (section 5.2 and 5.4.1), pre-vote and stickiness (dissertation 9.6).
 
 Pre-vote: a node first asks the others whether they would vote for it, and enters a new term only if a majority would.
-Stickiness: a node that heard from a leader within the shortest election timeout gives no vote, unless that leader
+Stickiness: a node that heard from a leader within the shortest election timeout refuses to vote, unless that leader
 hands over. Together with check-quorum (`replication`), a leader stays exactly as long as a quorum hears it.
 
 For example, node 3 is cut off from the leader, node 1, for a minute and then returns:
@@ -19,7 +19,7 @@ from mynode.raft.state import NodeState
 
 
 class Election:
-    """Decides when to campaign, counts votes, and gives this node's vote.
+    """Decides when to campaign, counts votes, and casts this node's vote.
 
     A node votes for any candidate with an up-to-date log, even if neither of them is a voter in this node's
     configuration: the candidate may have a newer one (dissertation 4.1). Only the candidate checks whose votes count.
@@ -51,7 +51,7 @@ class Election:
         self._deadline = state.now + self._timeout
 
     def follow(self, leader: NodeId) -> None:
-        """Should this leader fail, its followers campaign in turn, a heartbeat apart, starting with the next higher id.
+        """If this leader fails, its followers campaign in turn, a heartbeat apart, starting with the next higher id.
 
         Random timeouts would often all be long, or split the vote. They still decide if the first campaigns fail.
         """
@@ -69,8 +69,8 @@ class Election:
     def leader_lost(self) -> None:
         """The link to the leader broke, so its process has probably ended: campaign soon, and vote for others.
 
-        A living leader is heard again before the time is over, and the others, who hear it, give no pre-votes. A node
-        that promises leases waits for the whole timeout.
+        If the leader is alive, it is heard again before the timeout, and the nodes that hear it refuse pre-votes. A
+        node that promises leases waits for the whole timeout.
         """
         state, timeout = self._state, self._state.config.election_ticks
         if state.config.lease_reads or self.ticks_since_leader >= timeout:
@@ -86,7 +86,7 @@ class Election:
 
     @property
     def timed_out(self) -> bool:
-        """Whether to campaign now. A node does not while a snapshot replaces its log or its disk is stuck."""
+        """Whether to campaign now; never while a snapshot is replacing the log or the disk is stuck."""
         state = self._state
         is_able = state.may_campaign and state.installing is None and not state.is_disk_stuck
         return state.now >= self._deadline and is_able
@@ -118,7 +118,7 @@ class Election:
             self._own_vote_persist = persist_number
 
     def persisted(self, persist_number: int) -> None:
-        """This persist is durable, and perhaps with it this node's vote for itself."""
+        """This persist is durable. It may contain this node's vote for itself."""
         own = self._own_vote_persist
         if self._state.role is Role.CANDIDATE and own is not None and own <= persist_number:
             self._votes.add(self._state.node_id)
@@ -137,7 +137,7 @@ class Election:
 
     @property
     def won(self) -> bool:
-        """Whether a majority of the voters gave their votes."""
+        """Whether a majority has voted for this node."""
         return self._state.has_majority(self._votes)
 
     def _other_voters(self) -> list[NodeId]:

@@ -94,7 +94,9 @@ class PeerUnreachable(Frozen):
 
 
 class PeerIntroduced(Frozen):
-    """The peer has told its incarnation. A leader records it in the configuration, unless one is recorded already."""
+    """The peer has announced its incarnation. A leader records it in the configuration, unless one is recorded
+    already.
+    """
 
     peer: NodeId
     incarnation: Incarnation

@@ -1,7 +1,7 @@
 """Leader leases: linearizable reads without a heartbeat round (dissertation 6.4.1), if `RaftConfig.lease_reads`.
 
-With each answer to a heartbeat, a node promises to give no vote for `promise_ms`, unless this leader hands over. While
-the promises of a quorum last, no other leader can be elected, so this leader's commit index is the newest. Each node
+With each answer to a heartbeat, a node promises not to vote for `promise_ms`, unless this leader hands over. While the
+promises of a quorum last, no other leader can be elected, so this leader's commit index is the newest. Each node
 measures by its own clock, and two clocks may differ in rate by up to `limits.MAX_CLOCK_DRIFT_PERCENT`; the leader
 therefore counts a little less than was promised, from before it sent the heartbeat. With a promise of 1,000 ms:
 
@@ -54,7 +54,7 @@ class Lease:
         self._sent.append((round_, clock_ms))
 
     def counts(self, response: HeartbeatResponse) -> bool:
-        """Whether the follower promises at least the time that the lease is calculated with."""
+        """Whether the follower's promise is at least as long as the lease assumes."""
         return response.promise_ms >= self._state.config.promise_ms
 
     def holds(self, round_: int) -> bool:

@@ -17,7 +17,7 @@ from mynode.raft.config import Restored, term_runs
 from mynode.raft.messages import Entry
 
 ENTRY_OVERHEAD_BYTES: Final = 200
-"""What an entry costs in memory beside its payload: the object, its integers and its slots in lists, measured."""
+"""The measured memory of an entry apart from its payload: the object, its integers and its slots in lists."""
 
 
 def take(entries: Sequence[Entry], offset: int, max_entries: int, max_bytes: int) -> tuple[Entry, ...]:
@@ -80,7 +80,7 @@ class Log:
     def newest_of_term_at_most(self, index: LogIndex, term: Term) -> LogIndex:
         """The newest index up to `index` whose entry's term is at most `term`; base_index if there is none.
 
-        Leader and follower use it to find where their logs agree in one round trip a term instead of one an entry
+        Leader and follower use it to find where their logs agree in one round trip per term instead of one per entry
         (end of section 5.3). For example, with the terms of two logs side by side:
 
             index       1  2  3  4  5  6  7  8
@@ -88,9 +88,9 @@ class Log:
             follower    1  1  2  2  2  2  3  3
 
         The leader asks whether the follower's entry 7 has term 5. It has term 3, so the follower refuses, and its hint
-        is its newest entry up to 7 with a term of at most 5: entry 7 of term 3. Entries of the same index and term are
-        equal, so nothing newer than the leader's last entry of term 3 or less can agree: that is entry 2, of term 1.
-        The next append follows entry 2 and fits.
+        is its newest entry up to 7 with a term of at most 5: entry 7 of term 3. The follower's earlier entries have
+        term 3 or less, so the logs cannot agree beyond the leader's last entry of term 3 or less: that is entry 2, of
+        term 1. The next append follows entry 2 and is accepted.
         """
         run = bisect_right(self._run_starts, index) - 1
         while run > 0 and self._run_terms[run] > term:
@@ -105,7 +105,7 @@ class Log:
     # --- writing -----------------------------------------------------------------------------------------------------
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Put entries, at least one, after the last one."""
+        """Append one or more entries."""
         invariant(entries[0].index == self.last_index + 1, "an append continues the log")
         self._tail.extend(entries)
         self._tail_bytes += _memory_bytes(entries)
@@ -119,7 +119,7 @@ class Log:
     def truncate(self, first: LogIndex) -> list[Entry]:
         """Remove everything from `first` on; an append follows in the same step.
 
-        Returns the entries removed, save those that a restart left out of memory.
+        Returns the removed entries, except any that were not loaded into memory after a restart.
         """
         invariant(self.base_index < first <= self.last_index, "a truncation is inside the log")
         keep = max(first - self.tail_start, 0)
@@ -185,7 +185,7 @@ class Log:
         return self._unhanded <= self.last_index
 
     def take_unpersisted(self, number: int) -> tuple[Entry, ...]:
-        """The entries that persist `number` makes durable: all that no earlier one included."""
+        """The entries for persist `number`: all that were not in an earlier persist."""
         entries = tuple(self._tail[self._unhanded - self.tail_start :]) if self.has_unpersisted else ()
         self._unhanded = self.last_index + 1
         self._handed.append((number, self.last_index))
@@ -198,16 +198,16 @@ class Log:
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if a stated invariant does not hold. Walks the whole tail."""
-        invariant(self.base_index <= self.durable_index <= self.last_index, "durable is inside the log")
+        invariant(self.base_index <= self.durable_index <= self.last_index, "the durable index is inside the log")
         invariant(self.tail_start + len(self._tail) == self.last_index + 1, "the tail ends at the last index")
         invariant(self.tail_start - 1 <= self.durable_index, "entries that are not in memory are durable")
         invariant(self.tail_start <= self._unhanded <= self.last_index + 1, "unpersisted entries are in memory")
         for offset, entry in enumerate(self._tail):
-            invariant(entry.index == self.tail_start + offset, "entries follow each other")
-            invariant(entry.term == self.term_at(entry.index), "the terms' runs agree with the entries")
-        invariant(self._run_starts[0] == self.base_index, "the first run is of the entry before the log")
+            invariant(entry.index == self.tail_start + offset, "entries are consecutive")
+            invariant(entry.term == self.term_at(entry.index), "the term runs agree with the entries")
+        invariant(self._run_starts[0] == self.base_index, "the first run starts at the entry before the log")
         invariant(self._run_terms == sorted(set(self._run_terms)), "terms rise from run to run")
-        invariant(self._run_starts == sorted(set(self._run_starts)), "runs follow each other")
+        invariant(self._run_starts == sorted(set(self._run_starts)), "runs are in order")
         invariant(self._tail_bytes == _memory_bytes(self._tail), "the tail's bytes are counted")
 
 

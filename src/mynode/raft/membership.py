@@ -64,7 +64,7 @@ class ChangeRefusal(Enum):
     REMOVED_BEFORE = "a node with this id was removed, and ids are never reused"
     ADDRESS_TAKEN = "another member has this address"
     TOO_MANY = "the cluster has the maximum number of members"
-    OVERTAKEN = "another leader's entries took its place"
+    OVERTAKEN = "another leader overwrote its log entry"
 
 
 class MembershipChange(Frozen):
@@ -103,11 +103,11 @@ class Membership:
         return {node_id: each for node_id, each in heard.items() if node_id in members and node_id not in known}
 
     def knowing(self, heard: Mapping[NodeId, Incarnation]) -> Membership:
-        """The same members, with the incarnations in `heard` recorded where none was."""
+        """The same members, with missing incarnations filled in from `heard`."""
         return replace(self, incarnations={**self.incarnations, **self.unknown_of(heard)})
 
     def after(self, change: MembershipChange) -> Membership | ChangeRefusal:
-        """The configuration after the change, or why this one does not allow it."""
+        """The configuration after the change, or the reason why the change is not allowed."""
         node_id, voters, learners, removed = change.node_id, dict(self.voters), dict(self.learners), self.removed
         match change.kind:
             case ChangeKind.ADD_LEARNER:
@@ -193,7 +193,7 @@ class Memberships:
     When the log is truncated, the configuration before the truncated one applies again (canonical/raft crashed here:
     issue 323). Configurations older than the newest snapshot are forgotten.
 
-    Invariants: indexes ascend; there is always one, the first of them committed.
+    Invariants: indexes ascend; there is at least one configuration, and the first is committed.
     """
 
     def __init__(self, index: LogIndex, membership: Membership) -> None:
@@ -206,7 +206,7 @@ class Memberships:
 
     @property
     def newest_index(self) -> LogIndex:
-        """The index of the entry with the newest one. Until it is committed, no other change may begin."""
+        """The index of the newest configuration. Until it is committed, no other change may begin."""
         return self._history[-1][0]
 
     def at(self, index: LogIndex) -> Membership:
@@ -239,7 +239,7 @@ class Memberships:
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if a stated invariant does not hold."""
         indexes = [index for index, _ in self._history]
-        invariant(indexes == sorted(set(indexes)), "configurations follow each other")
+        invariant(indexes == sorted(set(indexes)), "configurations are in order")
 
 
 _CONFIG = EntryKind.CONFIG

@@ -88,9 +88,8 @@ class AppendRequest(Frozen, tag=3):
 class AppendResponse(Frozen, tag=4):
     """Accepted: the sender's log equals the leader's up to `match_index`, and is durable up to there.
 
-    Rejected: the sender's log has no entry (`prev_index`, `prev_term`) as in the request whose `prev_index` is
-    `rejected_index`. The newest entry that both logs may share is (`hint_index`, `hint_term`); see
-    `Log.newest_of_term_at_most`.
+    Rejected: the sender's log does not match the leader's at `rejected_index`, the request's `prev_index`. The newest
+    entry that both logs may share is (`hint_index`, `hint_term`); see `Log.newest_of_term_at_most`.
     """
 
     term: Term
@@ -105,7 +104,7 @@ class Heartbeat(Frozen, tag=5):
     """Keeps followers from campaigning. They echo `round`, which confirms leadership for read index (section 8).
 
     `commit` is at most the index up to which the leader knows the follower's log to be equal. A heartbeat with round 0
-    only tells a new `commit` and is not answered.
+    only announces a new `commit` and is not answered.
     """
 
     term: Term
@@ -117,7 +116,7 @@ class HeartbeatResponse(Frozen, tag=6):
     """Echoes the heartbeat's `round`, and helps the leader to notice lost messages.
 
     `last_index` is the newest index that an accepted append of this term reached, durable or not; 0 before the first.
-    For `promise_ms` from now on, by its own clock, the sender gives no vote; see `lease`.
+    For `promise_ms` from now on, by its own clock, the sender will not vote; see `lease`.
     """
 
     term: Term
@@ -157,7 +156,7 @@ class TimeoutNow(Frozen, tag=10):
 class SnapshotChunk(Frozen, tag=11):
     """A part of the snapshot up to the entry (`index`, `index_term`), for a follower that needs older entries.
 
-    `data` are the snapshot's bytes from `offset` on, and `checksum` is over them. Without data, and if not `is_last`,
+    `data` are the snapshot's bytes from `offset` on, and `checksum` covers them. Without data, and if not `is_last`,
     the message asks how much of the snapshot the receiver has. A leader sends the next chunk after the answer.
     `membership` is the encoded configuration as of `index`.
     """

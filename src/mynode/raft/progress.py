@@ -38,10 +38,10 @@ class Progress:
         self.inflight: deque[LogIndex] = deque()
         self.probe_sent = False
         self.ask_again = False
-        """The follower holds entries whose acknowledgement was lost; an empty append makes it repeat that."""
+        """The follower's acknowledgement was lost. An empty append makes the follower repeat it."""
         self.commit_sent: LogIndex = 0
         self.sends = 0
-        """In how many steps of this tick it was sent entries or a commit index."""
+        """The number of steps in this tick that sent the follower entries or a commit index."""
         self.has_clients_until = 0
         """Until this tick, its clients probably wait for entries."""
         self.heard_at = now
@@ -74,7 +74,7 @@ class Progress:
         self.match_index = max(self.match_index, match_index)
 
     def rejected(self, rejected_index: LogIndex, agree_index: LogIndex) -> None:
-        """The append after `rejected_index` did not fit; the logs may agree at `agree_index`. Ignores late answers."""
+        """The append after `rejected_index` was rejected; the logs may agree at `agree_index`. Ignores late answers."""
         if self.state is ProgressState.SNAPSHOT:
             return
         if self.state is ProgressState.PROBE:
@@ -154,8 +154,10 @@ class Progress:
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if a stated invariant does not hold."""
-        invariant(self.match_index < self.next_index, "next is after match")
-        invariant(not self.inflight or self.state is ProgressState.REPLICATE, "only replicating is pipelined")
+        invariant(self.match_index < self.next_index, "next_index is after match_index")
+        invariant(
+            not self.inflight or self.state is ProgressState.REPLICATE, "appends are pipelined only while replicating"
+        )
         invariant(list(self.inflight) == sorted(self.inflight), "appends are sent in order")
-        invariant(not self.inflight or self.inflight[-1] < self.next_index, "what is on the way is before next")
+        invariant(not self.inflight or self.inflight[-1] < self.next_index, "entries in flight are before next_index")
         invariant(not self.loaded or self.loaded[0].index <= self.next_index, "loaded entries are not ahead")

@@ -2,7 +2,7 @@
 
 A leader appends its own proposals; other nodes forward theirs to it. A proposal that is not in this node's log is sent
 again when the leader changes, or when about an election timeout has passed, since the message was probably lost. So the
-log may contain a proposal twice, and the state machine applies only the first:
+log may contain a proposal twice, and the state machine applies only the first. For example, with five nodes:
 
     node 2   forwards p to the leader, node 1, which appends it as entry 7, copies it to node 3, and dies
     node 3   becomes the leader, commits entry 7 and delivers it
@@ -139,7 +139,7 @@ class Proposals:
             self.append_incarnations()
 
     def append_incarnations(self) -> None:
-        """This node leads: append the same configuration with the incarnations that members have told since."""
+        """This node leads: append the same configuration with the incarnations that members have announced since."""
         known = self._state.membership.knowing(self._state.incarnations)
         self._append_own(EntryKind.CONFIG, b"", encode_membership(known))
 
@@ -188,7 +188,7 @@ class Proposals:
     def truncated(self, first: LogIndex, entries: Iterable[Entry]) -> None:
         """The log was truncated from `first` on: repeat this node's proposals among the removed `entries`.
 
-        `entries` lacks those that a restart left out of memory; none of them are this process's proposals.
+        `entries` omits any that were not loaded after a restart; this process cannot have proposed those.
         """
         for entry in entries:
             self._in_log.discard(entry.proposal_id)

@@ -6,8 +6,8 @@ node that has applied it can serve the read. For example, node 2 reads while nod
     node 2   asks for a read index ──►                                 ──► waits until it has applied 41, then reads
     node 1     notes its commit index, 41 ─► heartbeats ─► a quorum answers ─► "41"
 
-The read sees every write acknowledged before it began: such a write was committed at or before 41, unless a newer
-leader had committed it, and then no quorum would have answered node 1.
+The read sees every write acknowledged before it began. Node 1 or an earlier leader committed such a write at or before
+41. No newer leader can have committed it, or a quorum would not have answered node 1.
 
 - A new leader does not know what is committed until an entry of its own term is; until then reads wait.
 - A round proves nothing about reads that arrive after it began; they wait for the next round, and share it.
@@ -28,7 +28,7 @@ from mynode.raft.state import NodeState
 class ReadRounds:
     """The leader's side, for one term: the waiting reads, and the round that will confirm the leadership.
 
-    Invariants: no round runs (`_round` is 0) exactly while `_asked` is empty.
+    Invariant: `_round` is 0 (no round is running) if and only if `_asked` is empty.
     """
 
     def __init__(self, state: NodeState, leadership: Leadership) -> None:
@@ -44,7 +44,7 @@ class ReadRounds:
         self._waiting[origin, token] = None
 
     def cancel(self, token: int) -> None:
-        """Nobody waits for this read of this node any more."""
+        """Drop a local read that nobody waits for any more."""
         own = (self._state.node_id, token)
         self._waiting.pop(own, None)
         self._asked.pop(own, None)
@@ -75,7 +75,7 @@ class ReadRounds:
                 self._answer()
 
     def tick(self) -> None:
-        """The running round got no quorum yet: ask everybody, not only the nodes that were quick last time."""
+        """The running round has no quorum yet: ask everybody, not only the nodes that were quick last time."""
         if self._round:
             self._leadership.send_heartbeats()
 
@@ -167,7 +167,7 @@ class LocalReads:
         self._unsent = []
 
     def answered(self, sender: NodeId, response: ReadIndexResponse) -> None:
-        """An answer of this term's leader. Index 0 means "not yet": the request is repeated later."""
+        """Handle an answer from this term's leader. Index 0 means "not yet": the request is repeated later."""
         if sender != self._state.leader or response.index == 0:
             return
         batch = self._batches.pop(response.token, None)

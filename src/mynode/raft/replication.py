@@ -45,7 +45,7 @@ class Leadership:
         - the log's entries from `first_index` on are of this term, and no others are;
         - only entries of this term are committed by counting (Figure 8, see `advance_commit`);
         - a peer's match_index is at most the log's last_index;
-        - each other member, voter or learner, has a `Progress`; only those of voters count in a quorum.
+        - each other member, voter or learner, has a `Progress`; only voters count in a quorum.
     """
 
     def __init__(self, state: NodeState) -> None:
@@ -103,7 +103,7 @@ class Leadership:
         return self._begin_round(self._quorum(_quickness))
 
     def _quorum(self, key: Callable[[Progress], tuple[int, ...]]) -> list[Progress]:
-        """The voters with the highest keys that are a quorum with this node."""
+        """The voters with the highest keys, just enough to form a quorum with this node."""
         voters = self._state.membership.voters
         others = [progress for progress in self.progress.values() if progress.peer in voters]
         others.sort(key=key, reverse=True)
@@ -178,7 +178,7 @@ class Leadership:
 
     def _begin_snapshot(self, progress: Progress) -> None:
         snapshot = self._state.snapshot
-        invariant(snapshot is not None, "what is cut off is in a snapshot")
+        invariant(snapshot is not None, "entries cut off the log are in a snapshot")
         if snapshot is not None:
             progress.needs_snapshot()
             self.snapshots.begin(progress.peer, snapshot)
@@ -198,10 +198,11 @@ class Leadership:
     def advance_commit(self) -> None:
         """Commit the entries that a quorum of voters, including this node's own disk, holds durably.
 
-        Entries of earlier terms are not committed by counting, but along with the first one of this term (5.4.2). This
-        is why, by Figure 8 of the paper (five nodes, an entry's term as superscript):
+        Entries of earlier terms are not committed by counting, but along with the first one of this term (5.4.2).
+        Figure 8 of the paper shows why (five nodes, an entry's term as superscript):
 
-            1. Node 1 leads term 2 and writes 2² to nodes 1 and 2. Node 5 then leads term 3 and has 2³, alone.
+            1. Node 1 leads term 2 and writes 2² to nodes 1 and 2. Node 5 then leads term 3 and writes 2³ only to its
+               own log.
             2. Node 1 leads again, in term 4, and copies 2² to node 3. A majority holds 2² now.
             3. If node 1 called that committed and died, node 5 could still win an election, since 3 is a later term
                than 2, and replace 2² by its 2³: a committed write would be lost.
@@ -234,7 +235,7 @@ class Leadership:
 
         | follower                                    | gets entries       | gets the commit index              |
         |---------------------------------------------|--------------------|------------------------------------|
-        | has clients, or is to lead                  | at once            | at once                            |
+        | has clients, or takes over                  | at once            | at once                            |
         | one of the two quickest, which are a quorum | at once            | with the next entries or tick      |
         | any other                                   | with the next tick | with the next tick                 |
 
@@ -262,7 +263,9 @@ class Leadership:
             self._tell_successor(self._transfer_to)
 
     def _is_in_a_hurry(self, progress: Progress) -> bool:
-        """Whether the follower gets everything at once: also if the leader is not busy, or if it is catching up."""
+        """Whether the follower gets everything at once. This also holds if the leader is not busy, or the follower is
+        catching up.
+        """
         state = self._state
         return (
             progress.sends < state.config.unhurried_sends
@@ -401,7 +404,7 @@ class Leadership:
         return not self._state.is_voter and self._state.memberships.newest_index <= self._state.commit
 
     def successor(self) -> NodeId | None:
-        """Of the voters heard from lately, the one with the longest log; None if there is no other voter."""
+        """The recently heard voter with the longest log; None if there is no other voter."""
         state = self._state
         voters = [each for each in self.progress.values() if each.peer in state.membership.voters]
         best = max(voters, key=lambda each: (self._was_heard(each), each.match_index), default=None)
@@ -411,7 +414,9 @@ class Leadership:
 
     @property
     def is_handing_over(self) -> bool:
-        """Whether a transfer runs. New proposals wait meanwhile, because the successor needs the whole log."""
+        """Whether a transfer is in progress. New proposals wait meanwhile, because the successor needs the whole
+        log.
+        """
         return self._transfer_to is not None
 
     def transfer(self, to: NodeId | None) -> None:
@@ -462,7 +467,7 @@ class Leadership:
         self._transfer_told = False
 
     def _tell_successor(self, to: NodeId) -> None:
-        """Unless an operator has named the successor, it is the first voter to catch up: `to` may have a full disk."""
+        """Unless an operator has named the successor, choose the first voter to catch up: `to` may have a full disk."""
         if self._transfer_told:
             return
         best = None if any(self._transfer_asked) else self.successor()
@@ -477,7 +482,7 @@ class Leadership:
 
     @property
     def log_wanted_after(self) -> LogIndex | None:
-        """A recently heard follower still needs the entries after this index; None if there is no such follower.
+        """The index after which recently heard followers still need entries; None if there are no such followers.
 
         A follower that receives a snapshot needs the entries after the snapshot. If they were cut off, it would have to
         start over, and might never catch up with a busy leader.
@@ -509,10 +514,12 @@ class Leadership:
         if self.first_index > log.base_index:
             invariant(log.term_at(self.first_index) == state.term, "a leader's first entry is of its term")
             invariant(log.term_at(self.first_index - 1) < state.term, "earlier entries are of earlier terms")
-        invariant(self.progress.keys() == set(state.peers), "each other member has a progress")
+        invariant(self.progress.keys() == set(state.peers), "every other member has a `Progress`")
         invariant(log.last_term == state.term, "a leader's newest entry is of its term")
         for progress in self.progress.values():
             progress.check_invariants()
             invariant(progress.match_index <= log.last_index, "a follower matches what the leader has")
             invariant(progress.next_index <= log.last_index + 1, "nothing was sent that is not in the log")
-            invariant(len(progress.inflight) <= state.config.max_inflight_appends, "the window is kept")
+            invariant(
+                len(progress.inflight) <= state.config.max_inflight_appends, "the appends in flight fit the window"
+            )

@@ -36,7 +36,9 @@ class _Stream:
         """The unanswered message is a question. Its answer counts even if the follower has less than `offset` bytes."""
         self.is_unanswered = False
         self.check_round = 0
-        """The first heartbeat round after the unanswered message. Once it is answered, the message is asked about."""
+        """The first heartbeat round after the unanswered message. Once it is answered, the leader asks whether the
+        message arrived.
+        """
         self.load_generation: int | None = None
 
 
@@ -48,12 +50,12 @@ class SnapshotSender:
         self._streams: dict[NodeId, _Stream] = {}
 
     def begin(self, peer: NodeId, snapshot: Snapshot) -> None:
-        """Start to send this snapshot, instead of an earlier one if there is any."""
+        """Start sending this snapshot, replacing any earlier one."""
         stream = self._streams[peer] = _Stream(snapshot)
         self._ask(peer, stream)
 
     def end(self, peer: NodeId) -> None:
-        """Send no more."""
+        """Stop sending a snapshot to this peer."""
         self._streams.pop(peer, None)
 
     def index(self, peer: NodeId) -> LogIndex:
@@ -78,7 +80,7 @@ class SnapshotSender:
         )
 
     def answered(self, peer: NodeId, response: SnapshotResponse) -> None:
-        """Continue after the bytes that the follower has. Ignore an answer without progress: it is a late one."""
+        """Continue after the bytes that the follower has. Ignore an answer without progress: it is outdated."""
         stream = self._streams.get(peer)
         if stream is None or (response.index, response.index_term) != (stream.snapshot.index, stream.snapshot.term):
             return
@@ -134,7 +136,9 @@ class SnapshotReceiver:
         self._storing: tuple[NodeId, SnapshotChunk] | None = None
 
     def chunk(self, leader: NodeId, chunk: SnapshotChunk) -> None:
-        """Store the leader's chunk. Ignore it while an earlier chunk is being stored or installed: that is answered."""
+        """Store the leader's chunk. Ignore it while an earlier chunk is being stored or installed; the leader gets an
+        answer for that chunk.
+        """
         state = self._state
         if state.installing is not None or self._storing is not None:
             return

@@ -38,7 +38,7 @@ class NodeState:
         self.clock_ms: float | None = None
         self.time_ms = 0
         self.disk_silent_since: int | None = None
-        """The tick since which a persist waits and the disk has finished none; None if no persist waits."""
+        """The tick since which persists have been waiting without any finishing; None if none are waiting."""
         self.log = Log(restored, config.log_tail_bytes)
         self.commit: LogIndex = restored.applied_index
         self.effects = Effects()
@@ -51,7 +51,7 @@ class NodeState:
         else:
             self.memberships = Memberships(restored.snapshot.index, restored.snapshot.membership)
         self.incarnations: dict[NodeId, Incarnation] = {}
-        """The incarnations that members have told this process."""
+        """The incarnations that members have announced to this process."""
         if config.incarnation:
             self.incarnations[config.node_id] = config.incarnation
         since = self.memberships.newest_index
@@ -74,10 +74,10 @@ class NodeState:
 
     def _find_unrecorded(self) -> None:
         self.unrecorded: bool = bool(self.membership.unknown_of(self.incarnations))
-        """Whether the configuration lacks an incarnation that a member has told."""
+        """Whether the configuration lacks an incarnation that a member has announced."""
 
     def introduced(self, peer: NodeId, incarnation: Incarnation) -> None:
-        """The peer has told its incarnation."""
+        """Record the incarnation that the peer has announced."""
         self.incarnations[peer] = incarnation
         self._find_unrecorded()
 
@@ -115,7 +115,7 @@ class NodeState:
 
     @property
     def is_disk_stuck(self) -> bool:
-        """Whether a persist has waited for an election timeout while the disk finished none, for example if it is full.
+        """Whether the disk has finished no waiting persist for an election timeout, for example because it is full.
 
         Such a node does not campaign, and hands over if it leads, so that the cluster does not depend on its disk.
         """

@@ -39,13 +39,13 @@ async def send_backup(
     """Answer `ClusterService.Backup`, in Trio.
 
     Raises:
-        ConfigError: the last backup is not one of this cluster.
+        ConfigError: the last backup belongs to another cluster.
         MyNodeError: the errors of `ClusterPort.copy_state`.
     """
     view, time_ms = await cluster.copy_state()
     cluster_id = (await cluster.members()).cluster_id
     if request.since and (request.cluster_id != cluster_id or request.since > view.version):
-        raise ConfigError(f"the last backup is of cluster {request.cluster_id}, not of this one, {cluster_id}")
+        raise ConfigError(f"the last backup belongs to cluster {request.cluster_id}, but this is cluster {cluster_id}")
     await in_asyncio(
         stream.send_message(
             BackupPart(cluster_id=cluster_id, version=view.version, records=view.tree.count, time_ms=time_ms)
@@ -120,7 +120,7 @@ async def open_backup(
     last: Title | None,
     ranges: Iterable[tuple[bytes, int]] = (),
 ) -> AsyncIterator[IncomingBackup]:
-    """Ask the node at `address` for a backup. If it continues the backup `last`, `ranges` has the ranges of that one.
+    """Ask the node at `address` for a backup. For an increment, pass the `last` backup and its `ranges`.
 
     Raises, on entry:
         ConnectionFailedError: no node answers there.

@@ -42,12 +42,12 @@ CONNECT_TIMEOUT_S: Final = 5.0
 def open_channel(address: Address, access: Access = PLAIN, node_id: NodeId | None = None) -> Iterator[BoundedChannel]:
     """A connection to `address`, which the first call opens.
 
-    With TLS, the certificate there must name the node `node_id`, or the host of the address if that is None. A password
-    is sent only with TLS or within this machine; otherwise this raises `ConfigError`.
+    With TLS, the server's certificate must name the node `node_id`, or the host of the address if that is None. A
+    password is sent only with TLS or within this machine; otherwise this raises `ConfigError`.
     """
     if access.password and access.certificates is None and not address.is_loopback:
         raise ConfigError(
-            f"a password is not sent to {address} without encryption", hint="Set ca to the CA's certificate."
+            f"refusing to send a password to {address} without encryption", hint="Set ca to the CA's certificate."
         )
     channel = BoundedChannel(
         address.host,
@@ -117,11 +117,11 @@ async def _ask(
 
 
 async def greet(channel: BoundedChannel, address: Address, token: ClusterToken) -> Greeting:
-    """Let the node at `address` prove that it has the token; see `mynode.base.cluster_token`.
+    """Have the node at `address` prove that it has the token; see `mynode.base.cluster_token`.
 
     Raises:
         ConnectionFailedError: no node answers there.
-        NodeRefusedError: the node has no token, or another one.
+        NodeRefusedError: the node has no token, or a different one.
     """
     asked = os.urandom(NONCE_BYTES)
     try:
@@ -143,7 +143,7 @@ async def prove(
 ) -> dict[str, str]:
     """The metadata that proves the token for this call, which must be the next one over `channel`.
 
-    Raises the errors of `greet`, and `NodeRefusedError` if another node than `node` answers.
+    Raises the errors of `greet`, and `NodeRefusedError` if a node other than `node` answers.
     """
     greeting = await greet(channel, address, token)
     if node not in (None, found := NodeIdentity(greeting.cluster_id, greeting.node_id)):

@@ -1,6 +1,6 @@
 """The users behind gRPC calls. A call can carry a name and a password, as HTTP's basic authentication does.
 
-The first call over a connection that carries them pays for checking them; later ones with the same are trusted.
+The password is checked once per connection. Later calls with the same credentials are trusted.
 """
 
 from __future__ import annotations
@@ -47,13 +47,13 @@ async def check_watcher(stream: Stream[Request, ProtoMessage], logins: Logins) -
 
 
 async def check_operator(stream: Stream[Request, ProtoMessage], logins: Logins) -> None:
-    """Raises an error unless the caller has proved to be an operator, by a password or a certificate."""
+    """Raise an error unless the caller authenticates as an operator, with a password or a certificate."""
     name, password = read_credentials(_header(stream))
     await in_trio(logins.check_operator, _caller(stream), name, password)
 
 
 def has_login(stream: Stream[Request, ProtoMessage]) -> bool:
-    """Whether the call carries a password, or its connection the certificate of a user."""
+    """Whether the call carries a password, or its connection has a user's certificate."""
     return bool(_header(stream)) or _caller(stream).certified is not None
 
 

@@ -33,7 +33,7 @@ class GrpcTransport:
     async def connect(self) -> GrpcSessionStream:
         """Open a session stream over a new connection.
 
-        Raises `ConnectionFailedError`, or an `NotProvenError` if the user cannot log in.
+        Raises `ConnectionFailedError`, or `NotProvenError` if the user cannot log in.
         """
         async with AsyncExitStack() as opening:
             try:

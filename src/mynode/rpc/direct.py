@@ -8,7 +8,7 @@ bytes, big-endian, and its bytes.
 
 Messages travel in DATA frames of HTTP/2 (RFC 9113, section 6.1): 3 bytes of length, the type 0, a byte of flags, a
 stream id of 4 bytes, and the data. h2 takes longer for a frame than Raft takes for the message in it. So whole frames
-without flags are read and written here, and h2 only counts their bytes. All other frames take the usual way.
+without flags are read and written here, and h2 only counts their bytes. All other frames take the usual path.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ class DirectBuffer:
         self._finish()
 
     async def read(self, size: int) -> bytes:
-        """The next `size` bytes; none at the end of the stream. Raises `GRPCError` if the stream ends within them."""
+        """The next `size` bytes; empty at the end of the stream. Raises `GRPCError` if the stream ends within them."""
         while len(self._data) < size and not self._has_ended:
             self.acknowledge()
             self._changed.clear()

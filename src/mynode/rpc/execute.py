@@ -105,7 +105,8 @@ async def _collect(connection: ClientConnection) -> Encoded:
                 raise reply.error.to_error()
             if reply.state is not None:
                 raise FeatureNotSupportedError(
-                    "SET and PREPARE have no lasting effect in a single call", hint="Use the stream Session."
+                    "SET and PREPARE have no lasting effect in a single call",
+                    hint="Use the streaming call SqlService.Session.",
                 )
             columns.extend(Column(name=column.name, type=column.type_name) for column in reply.columns or ())
             rows += encode_rows(reply.rows)
@@ -113,7 +114,7 @@ async def _collect(connection: ClientConnection) -> Encoded:
                 raise _too_large(reply.completion)
             if reply.transaction is TransactionStatus.OPEN:
                 raise FeatureNotSupportedError(
-                    "a single call cannot begin a transaction", hint="Use the stream Session."
+                    "a single call cannot begin a transaction", hint="Use the streaming call SqlService.Session."
                 )
             if reply.completion is not None:
                 head = ExecuteResponse(

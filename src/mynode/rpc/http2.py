@@ -56,21 +56,21 @@ MAX_HEADER_BYTES: Final = 64 * KIB
 CALL_BYTES: Final = 16 * KIB
 """The measured memory of a call that has just begun."""
 MIN_KEPT_BYTES: Final = 5 * CALL_BYTES
-"""Only if a connection keeps more than this, the total of all connections is checked."""
+"""The total of all connections is checked only when a connection holds more than this."""
 HANDSHAKE_TIMEOUT_S: Final = 10.0
-"""For TLS."""
+"""The time limit for a TLS handshake."""
 PING: Final = b"mynode??"
 """A ping has exactly eight bytes."""
 READ_BYTES: Final = 64 * KIB
-"""The most that is read at once. For asyncio's 256 KiB, malloc maps and unmaps memory with each read."""
+"""The size of a read. With asyncio's 256 KiB, malloc maps and unmaps memory with each read."""
 WRITE_BUFFER_BYTES: Final = 1 * MIB
-"""Writers wait while more than this waits to be sent."""
+"""Writers wait while more than this many bytes are unsent."""
 
 CONFIGURATION: Final = configuration(WINDOW_BYTES)
 
 
 def goodbye(reason: bytes) -> bytes:
-    """What a server says to a client that it does not serve."""
+    """The bytes with which the server turns a client away."""
     http2 = H2Connection(H2Configuration(client_side=False))
     http2.initiate_connection()
     http2.close_connection(ErrorCodes.INADEQUATE_SECURITY, additional_data=reason)
@@ -147,7 +147,7 @@ class BoundedConnection(Connection):
             super().ack(stream_id, size)
 
     def create_stream(self, *, stream_id: int | None = None, wrapper: Wrapper | None = None) -> Stream:
-        """Without `stream_id`, this is for a call of our own.
+        """Without `stream_id`, the stream is for an outgoing call.
 
         Raises `ConnectionResetError` if the other side has closed the connection since it was opened.
         """
@@ -241,7 +241,7 @@ class OpenConnections:
             if since_s > before_s:
                 return
             if not each.connection.kept_bytes and not each.connection.is_proven:
-                self._close(each, "it has no calls, and a new connection needs its place")
+                self._close(each, "it has no calls, and a new connection needs its slot")
                 return
 
     def _close(self, connection: BoundedProtocol, reason: str) -> None:
@@ -448,7 +448,7 @@ class BoundedChannel(Channel):
     Args:
         context: for TLS; None for an unencrypted connection.
         server_name: what the node's certificate must name, instead of `host`.
-        metadata: what all calls carry.
+        metadata: sent with every call.
     """
 
     def __init__(

@@ -70,7 +70,7 @@ def http2_of(connection: Connection) -> H2Connection:
 
 
 def socket_names(connection: Connection) -> tuple[object, object]:
-    """The addresses of the other end of a connection, and of this one."""
+    """The remote and local addresses of a connection."""
     transport = connection._transport
     return transport.get_extra_info("peername"), transport.get_extra_info("sockname")
 

@@ -67,7 +67,7 @@ _OtherMessage: TypeAlias = LaneMessage | PrecedenceMessage | ClaimMessage | Trac
 
 
 def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
-    """Encode each message as an item of a batch; those of Raft come first."""
+    """Encode each message as an item of a batch; Raft's messages come first."""
     for_raft: list[bytes] = []
     others = []
     for message in messages:

@@ -93,7 +93,7 @@ def decode_message(item: object) -> Message:
 
 
 def _check(message: Message) -> None:
-    """Check what the types of the fields do not say."""
+    """Check the constraints that the field types cannot express."""
     if type(message) is AppendRequest:
         for expected, entry in enumerate(message.entries, message.prev_index + 1):
             if entry.index != expected or len(entry.proposal_id) not in _ID_BYTES:

@@ -1,4 +1,4 @@
-"""Unpacks the msgpack data of a frame, with memory of at most a few times its length."""
+"""Unpacks the msgpack data of a frame, using at most a few times its length in memory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Watching a node: it reports how it is and what it sends, until the watcher leaves.
+"""Watching a node: it streams its status and message counts until the watcher disconnects.
 
 Nothing is counted or built while nobody watches. A node with a watcher spends less than 1 % of a processor on it.
 """
@@ -29,13 +29,13 @@ from mynode.rpc.protobuf import ProtoMessage
 from mynode.rpc.status import status_from_message, status_to_message
 
 REPORTS_A_SECOND: Final = 3
-"""With five, an open page took 3.7 % of the two cores that five nodes shared."""
+"""At five a second, an open console page used 3.7 % of the two cores that five nodes shared."""
 
 
 class NodeReport(Frozen):
     """A node's status, and what it has sent to other nodes since its last report.
 
-    The numbers count since the node's start: statements and syncs of the log, and the seconds that they took.
+    The counts and durations of statements and log syncs are totals since the node started.
     """
 
     status: NodeStatus
@@ -90,7 +90,7 @@ class Reports:
         self._call = call
 
     async def next(self) -> NodeReport:
-        """Wait for the next report; if several have arrived, they become one. Raises like `StreamCall.receive`."""
+        """Wait for the next report; if several have arrived, they are merged. Raises like `StreamCall.receive`."""
         messages = await self._call.receive()
         sent: SentMessages = Counter()
         for message in messages:

@@ -116,8 +116,7 @@ class Locking:
         transaction = yield from self._runner.opened(block)
         last_read = next(reversed(transaction.reads.keys), b"")
         if last_read in self._runner.standing.hot_tables and last_read not in transaction.writes.values:
-            # The transaction has already read the row. If it had to wait for a change to that row, it would fail
-            # anyway.
+            # The row was already read, so waiting for a change to it would end in a conflict anyway.
             return
         try:
             yield from self._claim(block, find, ClaimWait.WAIT, is_shared=False)

@@ -6,7 +6,7 @@
     Leaf    keys        [ a   b   c ]                   ascending
             records     [ ra  rb  rc ]                  (version, value), in parallel
 
-A node is **dirty** until a checkpoint has written it. From then on it is **clean**: its `place` says where it is
+A node is **dirty** until a checkpoint has written it. From then on it is **clean**: its `location` says where it is
 stored, it never changes again, and its parent may hold its `Ref` instead of the node itself. Code that walks the tree
 gets the node of a reference from the tree's `NodeSource`. A tree that is wholly in memory has no references.
 
@@ -47,7 +47,7 @@ def next_edit_number() -> int:
     return next(_edit_numbers)
 
 
-class Place(NamedTuple):
+class Location(NamedTuple):
     """Where a node or a long value is stored: its reference, and how many pages it takes."""
 
     ref: Ref
@@ -66,29 +66,29 @@ class ValueSource(Protocol):
 class LongValue:
     """A value outside of its leaf: first in memory, then in pages of its own. All copies of the leaf share it.
 
-    Invariant: the object has either the value's bytes, or the value's place and a source to read it from.
+    Invariant: the object has either the value's bytes, or the value's location and a source to read it from.
     """
 
-    __slots__ = ("_data", "_source", "length", "owner", "place")
+    __slots__ = ("_data", "_source", "length", "location", "owner")
 
     def __init__(self, owner: int, data: bytes) -> None:
         self.owner = owner
         self.length = len(data)
-        self.place: Place | None = None
+        self.location: Location | None = None
         self._data: bytes | None = data
         self._source: ValueSource | None = None
 
     @classmethod
-    def stored(cls, place: Place, length: int, source: ValueSource) -> LongValue:
+    def stored(cls, location: Location, length: int, source: ValueSource) -> LongValue:
         """A value that is in a page file already."""
         value = cls(0, b"")
         value.length = length
-        value.move_to(place, source)
+        value.move_to(location, source)
         return value
 
-    def move_to(self, place: Place, source: ValueSource) -> None:
-        """Let go of the bytes, which have been written to `place`. Another thread may be reading, so they go last."""
-        self.place = place
+    def move_to(self, location: Location, source: ValueSource) -> None:
+        """Drop the bytes, which are now at `location`. They go last, because another thread may be reading."""
+        self.location = location
         self._source = source
         self._data = None
 
@@ -98,8 +98,8 @@ class LongValue:
         if data is not None:
             return data
         assert self._source is not None
-        assert self.place is not None
-        return self._source.read_value(self.place.ref)
+        assert self.location is not None
+        return self._source.read_value(self.location.ref)
 
 
 @final
@@ -108,12 +108,12 @@ class Leaf:
 
     Attributes:
         owner: the number of the edit that may change the node in place.
-        place: where the node is in the page file; None while it is dirty.
+        location: where the node is in the page file; None while it is dirty.
         long: the long values by key, None if there never were any. Their records have an empty value instead.
         decoded: belongs to `mvcc.decoded`.
     """
 
-    __slots__ = ("__weakref__", "decoded", "keys", "long", "owner", "place", "records")
+    __slots__ = ("__weakref__", "decoded", "keys", "location", "long", "owner", "records")
 
     def __init__(
         self, owner: int, keys: list[bytes], records: list[Record], long: dict[bytes, LongValue] | None = None
@@ -123,7 +123,7 @@ class Leaf:
         self.records = records
         self.long = long
         self.decoded: object = None
-        self.place: Place | None = None
+        self.location: Location | None = None
 
     def newest_version(self) -> Version:
         """The newest version of a record in this leaf."""
@@ -169,16 +169,16 @@ class Leaf:
 
 @final
 class Inner:
-    """Children with the keys that separate them and the newest version below each; `owner`, `place` as in a leaf."""
+    """Children with the keys that separate them and the newest version below each; `owner`, `location` as in a leaf."""
 
-    __slots__ = ("children", "newest", "owner", "place", "separators")
+    __slots__ = ("children", "location", "newest", "owner", "separators")
 
     def __init__(self, owner: int, separators: list[bytes], children: list[Node | Ref], newest: list[Version]) -> None:
         self.owner = owner
         self.separators = separators
         self.children = children
         self.newest = newest
-        self.place: Place | None = None
+        self.location: Location | None = None
 
     def newest_version(self) -> Version:
         """The newest version of a record below this node."""
@@ -204,8 +204,8 @@ class Inner:
 
 Node: TypeAlias = Leaf | Inner
 
-Replaced: TypeAlias = Place | Node | LongValue
-"""Something that a newer tree no longer reaches: its place, or itself if a running checkpoint may still write it."""
+Replaced: TypeAlias = Location | Node | LongValue
+"""Something that a newer tree no longer reaches: its location, or itself if a running checkpoint may still write it."""
 
 
 def absorb(left: Node, separator: bytes, right: Node) -> None:

@@ -386,15 +386,15 @@ class TreeEditor(TreeReader):
 
     def _copy(self, node: Node) -> Node:
         """A copy that this editor may change, to be put in the place of `node`."""
-        if node.place is not None or node.owner < self._dirty_since:
+        if node.location is not None or node.owner < self._dirty_since:
             self._drop(node)
         return node.copy(self._owner)
 
     def _drop(self, item: Node | LongValue) -> None:
         """The next tree does not reach `item`: note that if `item` is in the page file, or may be written there
         soon."""
-        if item.place is not None:
-            self._replaced.append(item.place)
+        if item.location is not None:
+            self._replaced.append(item.location)
         elif item.owner < self._dirty_since:
             self._replaced.append(item)
 

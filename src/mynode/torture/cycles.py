@@ -42,15 +42,15 @@ class Graph:
         """
         returns = sorted((returned, node) for node, (_, returned) in enumerate(times) if returned != NEVER)
         calls = sorted(((called, node) for node, (called, _) in enumerate(times)), reverse=True)
-        for position, (returned, node) in enumerate(returns):
+        for index, (returned, node) in enumerate(returns):
             moment = len(self.edges)
             while calls and calls[-1][0] <= returned:
                 called = calls.pop()[1]
-                if position:
+                if index:
                     self.add(moment - 1, Edge(called, "rt"))
             self.edges.append([])
             self.add(node, Edge(moment, "rt"))
-            if position:
+            if index:
                 self.add(moment - 1, Edge(moment, "rt"))
         if returns:
             for _, node in calls:
@@ -92,11 +92,11 @@ def _components(graph: Graph) -> Iterator[list[int]]:
                 if path:
                     low[path[-1][0]] = min(low[path[-1][0]], low[node])
                 if low[node] == index[node]:
-                    position = len(open_nodes) - 1
-                    while open_nodes[position] != node:
-                        position -= 1
-                    component = open_nodes[position:]
-                    del open_nodes[position:]
+                    start = len(open_nodes) - 1
+                    while open_nodes[start] != node:
+                        start -= 1
+                    component = open_nodes[start:]
+                    del open_nodes[start:]
                     is_open.difference_update(component)
                     yield component
 
@@ -113,17 +113,17 @@ def _cycle_from(graph: Graph, start: int, component: set[int]) -> tuple[int, lis
     queue: list[tuple[int, int, int, int]] = []
 
     def go_on(cost: int, node: int) -> None:
-        for position, edge in enumerate(graph.edges[node]):
+        for index, edge in enumerate(graph.edges[node]):
             if edge.target in component and edge.target not in reached_by:
                 step = _COST[edge.kind] if edge.target < graph.size else 0
-                heappush(queue, (cost + step, edge.target, node, position))
+                heappush(queue, (cost + step, edge.target, node, index))
 
     go_on(0, start)
     cost = 0
     while start not in reached_by:
-        cost, node, source, position = heappop(queue)
+        cost, node, source, index = heappop(queue)
         if node not in reached_by:
-            reached_by[node] = source, graph.edges[source][position]
+            reached_by[node] = source, graph.edges[source][index]
             if node != start:
                 go_on(cost, node)
     cycle: list[tuple[int, Edge]] = []

@@ -17,9 +17,9 @@ _CHILD_BYTES: Final = 150
 
 def memory_bytes(node: Node) -> int:
     """About how many bytes of memory a clean node takes."""
-    assert node.place is not None
+    assert node.location is not None
     each = _LEAF_RECORD_BYTES if isinstance(node, Leaf) else _CHILD_BYTES
-    return node.place.pages * PAGE_BYTES + each * node.fill()
+    return node.location.pages * PAGE_BYTES + each * node.fill()
 
 
 class NodeCache(NodeSource):
@@ -72,9 +72,9 @@ class NodeCache(NodeSource):
 
     def add(self, node: Node) -> None:
         """Add a node that has just been written and so has become clean."""
-        assert node.place is not None
+        assert node.location is not None
         with self._lock:
-            self[node.place.ref] = node
+            self[node.location.ref] = node
             self.bytes += memory_bytes(node)
             self._make_room()
 

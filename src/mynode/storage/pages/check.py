@@ -115,11 +115,11 @@ class _Checker:
             )
 
     def _check_free_list(self, ref: Ref) -> None:
-        free, given_up, place = self._file.read_free_list(ref)
-        self.sizes.free_list_pages = place.pages
+        free, given_up, location = self._file.read_free_list(ref)
+        self.sizes.free_list_pages = location.pages
         self.sizes.free_pages = sum(pages for _, pages in free)
         self.sizes.waiting_pages = sum(pages for _, pages in given_up)
-        for extent in (extent_of(place), *free, *given_up):
+        for extent in (extent_of(location), *free, *given_up):
             self._account(extent)
 
     def _account(self, extent: Extent) -> None:
@@ -135,8 +135,8 @@ class _Checker:
         children."""
         page = page_of(ref)
         node = self._file.read_node(ref)
-        assert node.place is not None
-        self._account(extent_of(node.place))
+        assert node.location is not None
+        self._account(extent_of(node.location))
         is_root = newest is None
         fewest = (2 if isinstance(node, Inner) else 0) if is_root else MIN_FILL
         try:
@@ -153,25 +153,25 @@ class _Checker:
         return has_tombstones, depth
 
     def _check_leaf(self, leaf: Leaf) -> bool:
-        assert leaf.place is not None
+        assert leaf.location is not None
         sizes = self.sizes
-        sizes.leaf_pages += leaf.place.pages
+        sizes.leaf_pages += leaf.location.pages
         sizes.records += len(leaf.keys)
         tombstones = sum(value is None for _, value in leaf.records)
         sizes.tombstones += tombstones
         for value in (leaf.long or {}).values():
-            assert value.place is not None
-            self._account(extent_of(value.place))
+            assert value.location is not None
+            self._account(extent_of(value.location))
             sizes.long_values += 1
-            sizes.value_pages += value.place.pages
+            sizes.value_pages += value.location.pages
             length = len(value.read())
             if length != value.length:
-                raise self._damaged(page_of(value.place.ref), f"a value has {length} bytes, not {value.length}")
+                raise self._damaged(page_of(value.location.ref), f"a value has {length} bytes, not {value.length}")
         return tombstones > 0
 
     def _check_children(self, inner: Inner, page: int, low: bytes | None, high: bytes | None) -> tuple[bool, int]:
-        assert inner.place is not None
-        self.sizes.inner_pages += inner.place.pages
+        assert inner.location is not None
+        self.sizes.inner_pages += inner.location.pages
         bounds = [low, *inner.separators, high]
         found: set[int] = set()
         has_tombstones = False

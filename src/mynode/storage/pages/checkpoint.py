@@ -10,7 +10,7 @@ from typing import Final
 from mynode.base.errors import DiskFullError, MyNodeError
 from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant
-from mynode.storage.nodes import Inner, Leaf, Node, Place, Replaced
+from mynode.storage.nodes import Inner, Leaf, Location, Node, Replaced
 from mynode.storage.pages.cache import NodeCache
 from mynode.storage.pages.format import Kind, LogPoint, Meta, encode_inner, encode_leaf, pages_of, written
 from mynode.storage.pages.ledger import GivenUp, PageLedger
@@ -33,7 +33,7 @@ class PageCheckpoint:
     """Makes one tree durable. Call `write_slice` until it returns False, then `commit`; or call `commit` alone.
 
     Any thread may call, one at a time, while the engine adopts newer trees. The tree is immutable with one exception:
-    when a node has been written, its `place` is set, and its parent then holds the reference instead of the node. So a
+    once a node is written, its `location` is set, and its parent then holds the reference instead of the node. So a
     reference exists only after its page was written.
 
     When the disk is full, the nodes written so far remain clean, and the next checkpoint continues from there.
@@ -95,10 +95,10 @@ class PageCheckpoint:
         with self._failing():
             while next(self._slices, False):
                 pass
-            given_up = [item if isinstance(item, Place) else item.place for item in self._replaced]
-            places = [place for place in given_up if place is not None]
+            given_up = [item if isinstance(item, Location) else item.location for item in self._replaced]
+            locations = [location for location in given_up if location is not None]
             number = self._durable.checkpoint + 1
-            page, content = self._ledger.make_free_list(places)
+            page, content = self._ledger.make_free_list(locations)
             free_list = self._write_at(page, Kind.FREE_LIST, content)
             self._file.sync()
             meta = Meta(
@@ -110,7 +110,7 @@ class PageCheckpoint:
                 free_list=free_list.ref,
             )
             self._file.write_meta(meta)
-            self._ledger.give_up(GivenUp(number, self._epoch, places))
+            self._ledger.give_up(GivenUp(number, self._epoch, locations))
             self._state = State.DURABLE
             self._on_end(meta, [free_list])
 
@@ -135,7 +135,7 @@ class PageCheckpoint:
         """Free what can be freed, then write all dirty nodes; yields True after each slice."""
         for _ in self._ledger.reclaim(self._durable.checkpoint, self._oldest_epoch, self._nodes):
             yield True
-        if self._tree.root.place is None:
+        if self._tree.root.location is None:
             yield from self._write_node(self._tree.root)
 
     def _write_node(self, node: Node) -> Iterator[bool]:
@@ -143,11 +143,11 @@ class PageCheckpoint:
         if isinstance(node, Inner):
             yield from self._write_children(node)
             content, tombstones = encode_inner(node)
-            node.place = self._write(Kind.INNER, content, tombstones=tombstones)
+            node.location = self._write(Kind.INNER, content, tombstones=tombstones)
         else:
             yield from self._write_long_values(node)
             content, tombstones = encode_leaf(node)
-            node.place = self._write(Kind.LEAF, content, tombstones=tombstones)
+            node.location = self._write(Kind.LEAF, content, tombstones=tombstones)
         self._nodes.add(node)
         if self.pages_written >= self._slice_end:
             self._slice_end = self.pages_written + SLICE_PAGES
@@ -157,29 +157,29 @@ class PageCheckpoint:
         children = inner.children
         for slot, child in enumerate(children):
             if not isinstance(child, int):
-                if child.place is None:
+                if child.location is None:
                     yield from self._write_node(child)
                 children[slot] = written(child).ref
 
     def _write_long_values(self, leaf: Leaf) -> Iterator[bool]:
         for value in (leaf.long or {}).values():
-            if value.place is None:
+            if value.location is None:
                 value.move_to(self._write(Kind.VALUE, value.read()), self._file)
                 if self.pages_written >= self._slice_end:
                     self._slice_end = self.pages_written + SLICE_PAGES
                     yield True
 
-    def _write(self, kind: Kind, content: bytes, *, tombstones: bool = False) -> Place:
+    def _write(self, kind: Kind, content: bytes, *, tombstones: bool = False) -> Location:
         """Write a run to free pages."""
         pages = pages_of(len(content))
         page = self._ledger.space.allocate(pages)
         return self._write_at(page, kind, content, tombstones=tombstones)
 
-    def _write_at(self, page: int, kind: Kind, content: bytes, *, tombstones: bool = False) -> Place:
+    def _write_at(self, page: int, kind: Kind, content: bytes, *, tombstones: bool = False) -> Location:
         try:
-            place = self._file.write_run(page, kind, content, tombstones=tombstones)
+            location = self._file.write_run(page, kind, content, tombstones=tombstones)
         except DiskFullError:
             self._ledger.space.release((page, pages_of(len(content))))
             raise
-        self.pages_written += place.pages
-        return place
+        self.pages_written += location.pages
+        return location

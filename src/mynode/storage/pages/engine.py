@@ -55,9 +55,9 @@ class PageEngine:
         self._carried: list[Replaced] = []
         """What the next checkpoint gives up besides `_replaced`: the last free list, and what a failed one gave up."""
         if meta.free_list:
-            free, given_up, place = file.read_free_list(meta.free_list)
+            free, given_up, location = file.read_free_list(meta.free_list)
             self._ledger = PageLedger(free, given_up, meta.checkpoint, meta.page_count)
-            self._carried.append(place)
+            self._carried.append(location)
         else:
             self._ledger = PageLedger((), (), meta.checkpoint, meta.page_count)
         root = file.read_node(meta.root) if meta.root else Leaf(0, [], [])

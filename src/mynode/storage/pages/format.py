@@ -67,7 +67,7 @@ from mynode.base.errors import CorruptionError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Term
 from mynode.base.invariant import invariant
-from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, LongValue, Node, Place, Ref, ValueSource
+from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Location, LongValue, Node, Ref, ValueSource
 
 FORMAT_VERSION: Final = 2
 FILE_NAME: Final = "tree.pages"
@@ -136,13 +136,13 @@ def pages_of(content_bytes: int) -> int:
     return -(-(HEADER_BYTES + content_bytes) // PAGE_BYTES)
 
 
-def encode_run(page: int, kind: Kind, content: bytes, *, tombstones: bool = False) -> tuple[bytes, Place]:
-    """A run as the bytes of whole pages, and its place when it is written to `page`."""
+def encode_run(page: int, kind: Kind, content: bytes, *, tombstones: bool = False) -> tuple[bytes, Location]:
+    """A run as the bytes of whole pages, and its location when it is written to `page`."""
     rest = _REST_OF_HEADER.pack(len(content), kind) + content
     crc: int = google_crc32c.extend(page, rest)
     pages = pages_of(len(content))
     data = (_CRC.pack(crc) + rest).ljust(pages * PAGE_BYTES, b"\0")
-    return data, Place(crc << (_PAGE_BITS + 1) | page << 1 | tombstones, pages)
+    return data, Location(crc << (_PAGE_BITS + 1) | page << 1 | tombstones, pages)
 
 
 def page_of(ref: Ref) -> int:
@@ -150,14 +150,14 @@ def page_of(ref: Ref) -> int:
     return ref >> 1 & MAX_PAGES - 1
 
 
-def extent_of(place: Place) -> Extent:
-    """The pages of a place."""
-    return page_of(place.ref), place.pages
+def extent_of(location: Location) -> Extent:
+    """The pages of a location."""
+    return page_of(location.ref), location.pages
 
 
-def place_of(extent: Extent) -> Place:
-    """The place of unknown content in these pages."""
-    return Place(extent[0] << 1, extent[1])
+def location_of(extent: Extent) -> Location:
+    """The location of unknown content in these pages."""
+    return Location(extent[0] << 1, extent[1])
 
 
 def run_pages(head: bytes, page: int) -> int:
@@ -219,11 +219,11 @@ def _unpack(content: bytes, page: int) -> Any:
 # --- nodes ----------------------------------------------------------------------------------------------------------
 
 
-def written(item: LongValue | Node) -> Place:
-    """The place of a node or value that has been written."""
-    invariant(item.place is not None, "children and long values are written before the nodes that refer to them")
-    assert item.place is not None
-    return item.place
+def written(item: LongValue | Node) -> Location:
+    """The location of a node or value that has been written."""
+    invariant(item.location is not None, "children and long values are written before the nodes that refer to them")
+    assert item.location is not None
+    return item.location
 
 
 def encode_leaf(leaf: Leaf) -> tuple[bytes, bool]:
@@ -241,23 +241,23 @@ def encode_inner(inner: Inner) -> tuple[bytes, bool]:
     return content, any(ref & HAS_TOMBSTONES for ref in refs)
 
 
-def decode_node(kind: Kind, content: bytes, place: Place, source: ValueSource) -> Node:
-    """The node at `place`.
+def decode_node(kind: Kind, content: bytes, location: Location, source: ValueSource) -> Node:
+    """The node at `location`.
 
     Raises:
         CorruptionError: the run is not a node, or cannot be decoded.
     """
-    page = page_of(place.ref)
+    page = page_of(location.ref)
     if kind not in (Kind.LEAF, Kind.INNER):
         raise wrong_kind(page, kind)
     first, second, third = _unpack(content, page)
     node: Node
     if kind is Kind.LEAF:
-        long = {key: LongValue.stored(Place(ref, pages_of(length)), length, source) for key, ref, length in third}
+        long = {key: LongValue.stored(Location(ref, pages_of(length)), length, source) for key, ref, length in third}
         node = Leaf(0, list(first), list(second), long or None)
     else:
         node = Inner(0, list(first), list(second), list(third))
-    node.place = place
+    node.location = location
     return node
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
-from mynode.storage.nodes import Place
+from mynode.storage.nodes import Location
 from mynode.storage.pages.cache import NodeCache
 from mynode.storage.pages.format import (
     META_PAGES,
@@ -15,23 +15,23 @@ from mynode.storage.pages.format import (
     encode_free_list,
     extent_of,
     free_list_pages,
-    place_of,
+    location_of,
 )
 from mynode.storage.pages.free_space import FreeSpace
 
-_PLACES_PER_STEP = 256
+_LOCATIONS_PER_STEP = 256
 
 
 class GivenUp(Frozen):
-    """The places that `checkpoint` no longer reaches. Living trees of epochs up to `epoch` may still reach them."""
+    """The locations that `checkpoint` no longer reaches. Living trees of epochs up to `epoch` may still reach them."""
 
     checkpoint: int
     epoch: int
-    places: list[Place]
+    locations: list[Location]
 
     def pages(self) -> int:
-        """How many pages these places take."""
-        return sum(place.pages for place in self.places)
+        """How many pages these locations take."""
+        return sum(location.pages for location in self.locations)
 
 
 class PageLedger:
@@ -56,7 +56,7 @@ class PageLedger:
     def __init__(self, free: Iterable[Extent], given_up: Iterable[Extent], checkpoint: int, page_count: int) -> None:
         """The arguments are as in the newest meta and its free list."""
         self.space = FreeSpace(free, page_count)
-        self._waiting = deque((GivenUp(checkpoint, 0, [place_of(extent) for extent in given_up]),))
+        self._waiting = deque((GivenUp(checkpoint, 0, [location_of(extent) for extent in given_up]),))
 
     @property
     def waiting_pages(self) -> int:
@@ -72,31 +72,31 @@ class PageLedger:
         `oldest_epoch`."""
         waiting = self._waiting
         while waiting and waiting[0].checkpoint < durable_checkpoint and waiting[0].epoch < oldest_epoch:
-            places = waiting[0].places
-            while places:
-                for place in places[-_PLACES_PER_STEP:]:
-                    nodes.discard(place.ref)
-                    self.space.release(extent_of(place))
-                del places[-_PLACES_PER_STEP:]
+            locations = waiting[0].locations
+            while locations:
+                for location in locations[-_LOCATIONS_PER_STEP:]:
+                    nodes.discard(location.ref)
+                    self.space.release(extent_of(location))
+                del locations[-_LOCATIONS_PER_STEP:]
                 yield
             waiting.popleft()
 
-    def make_free_list(self, given_up: list[Place]) -> tuple[int, bytes]:
+    def make_free_list(self, given_up: list[Location]) -> tuple[int, bytes]:
         """Allocate and encode the free list of a checkpoint that gives up `given_up`; returns its page and content.
 
         Pages that only read views keep from being free are listed as free: after a restart there are no read views.
         """
-        waiting = [extent_of(place) for item in self._waiting for place in item.places]
+        waiting = [extent_of(location) for item in self._waiting for location in item.locations]
         pages = free_list_pages(len(self.space) + 1 + len(waiting) + len(given_up))
         page = self.space.allocate(pages)
         free = self.space.extents() + waiting
-        return page, encode_free_list(free, [extent_of(place) for place in given_up], pages)
+        return page, encode_free_list(free, [extent_of(location) for location in given_up], pages)
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if a page is free or given up twice."""
         self.space.check_invariants()
         pages: set[int] = set()
-        extents = self.space.extents() + [extent_of(place) for item in self._waiting for place in item.places]
+        extents = self.space.extents() + [extent_of(location) for item in self._waiting for location in item.locations]
         for start, length in extents:
             run = set(range(start, start + length))
             invariant(not run & pages, "no page is free or given up twice")

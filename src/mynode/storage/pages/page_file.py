@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from mynode.base.disk import Disk, File
 from mynode.base.errors import CorruptionError, DiskError, DiskFullError
-from mynode.storage.nodes import Node, Place, Ref
+from mynode.storage.nodes import Location, Node, Ref
 from mynode.storage.pages.format import (
     EMPTY,
     FILE_NAME,
@@ -89,19 +89,19 @@ class PageFile:
             DiskError: the disk failed.
         """
         kind, content, pages = self.read_run(ref)
-        return decode_node(kind, content, Place(ref, pages), self)
+        return decode_node(kind, content, Location(ref, pages), self)
 
     def read_value(self, ref: Ref) -> bytes:
         """The long value that `ref` refers to. Raises the same errors as `read_node`."""
         return self._read_kind(ref, Kind.VALUE)[0]
 
-    def read_free_list(self, ref: Ref) -> tuple[list[Extent], list[Extent], Place]:
-        """The free extents, those that will be free after the next checkpoint, and the place of the list itself.
+    def read_free_list(self, ref: Ref) -> tuple[list[Extent], list[Extent], Location]:
+        """The free extents, those that will be free after the next checkpoint, and the location of the list itself.
 
         Raises the same errors as `read_node`.
         """
         content, pages = self._read_kind(ref, Kind.FREE_LIST)
-        return *decode_free_list(content, page_of(ref)), Place(ref, pages)
+        return *decode_free_list(content, page_of(ref)), Location(ref, pages)
 
     def _read_kind(self, ref: Ref, expected: Kind) -> tuple[bytes, int]:
         kind, content, pages = self.read_run(ref)
@@ -131,17 +131,17 @@ class PageFile:
 
     # --- writing ---
 
-    def write_run(self, page: int, kind: Kind, content: bytes, *, tombstones: bool = False) -> Place:
+    def write_run(self, page: int, kind: Kind, content: bytes, *, tombstones: bool = False) -> Location:
         """Write a run to free pages; durable after `sync`.
 
         Raises:
             DiskFullError: there is no room; the content of the pages is now undefined.
             DiskError: the disk failed; the file cannot be written any more.
         """
-        data, place = encode_run(page, kind, content, tombstones=tombstones)
+        data, location = encode_run(page, kind, content, tombstones=tombstones)
         with self._poisoned_by_failure():
             self._file.write(page * PAGE_BYTES, data)
-        return place
+        return location
 
     def sync(self) -> None:
         """Make all writes durable. Raises `DiskError`; the file cannot be written any more then."""

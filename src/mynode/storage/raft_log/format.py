@@ -35,8 +35,8 @@ what one fsync made durable. Batches are appended to the newest segment and neve
 | magic | 4 | `RSEA`, or `RNXT` for the last seal of a segment after which another one exists |
 | crc | 4 | CRC32C of the magic, seeded |
 
-A seeded CRC starts from the segment's salt plus the position of the batch, record or seal. So old bytes of another
-segment or position are not valid here, and neither is a payload that imitates a batch.
+A seeded CRC starts from the segment's salt plus the offset of the batch, record or seal. So old bytes of another
+segment or offset are not valid here, and neither is a payload that imitates a batch.
 
 **Torn or damaged?** At start, the log must tell a batch that a crash interrupted (nobody relied on it) from a batch
 that was acknowledged and is damaged now. The order of writes tells them apart: write batch 1, fsync, write its seal,
@@ -209,13 +209,13 @@ def decode_header(data: bytes, sequence: int) -> SegmentHeader:
 
 
 class BatchEncoder:
-    """Encodes one batch, which will be written at `position` of a segment. `changes` lists what the batch does."""
+    """Encodes one batch, which will be written at `offset` of a segment. `changes` lists what the batch does."""
 
-    def __init__(self, salt: int, position: int) -> None:
+    def __init__(self, salt: int, offset: int) -> None:
         self.changes: list[Change] = []
         self._salt = salt
-        self._position = position
-        self._next = position + BATCH_HEAD_BYTES
+        self._offset = offset
+        self._next = offset + BATCH_HEAD_BYTES
         self._parts: list[bytes] = []
 
     def add_hard_state(self, state: HardState) -> None:
@@ -242,7 +242,7 @@ class BatchEncoder:
         block = EntryBlock(entries[0].index)
         pack, pack_crc, extend = _ENTRY.pack, _U32.pack, google_crc32c.extend
         fixed = _ENTRY.size - _LENGTH_AND_TYPE_BYTES
-        salt, position, parts = self._salt, self._next, self._parts
+        salt, offset, parts = self._salt, self._next, self._parts
         add_offset, add_length = block.offsets.append, block.lengths.append
         expected, term = block.first, term_before
         for entry in entries:
@@ -256,37 +256,37 @@ class BatchEncoder:
             length = fixed + id_length + len(payload)
             head = pack(length, _TYPE_ENTRY, entry.kind, id_length, term, index, entry.time_ms)
             record = head + proposal_id + payload
-            parts.append(pack_crc(extend((salt + position) & _MASK, record)))
+            parts.append(pack_crc(extend((salt + offset) & _MASK, record)))
             parts.append(record)
-            add_offset(position)
+            add_offset(offset)
             record_bytes = length + _CRC_BYTES + _LENGTH_AND_TYPE_BYTES
             add_length(record_bytes)
-            position += record_bytes
+            offset += record_bytes
             expected += 1
-        self._next = position
+        self._next = offset
         self.changes.append(block)
 
     def finish(self) -> bytes:
         """The bytes of the whole batch, without a seal."""
-        length = self._next - self._position - BATCH_HEAD_BYTES
+        length = self._next - self._offset - BATCH_HEAD_BYTES
         content = b"".join([_U32.pack(length), *self._parts])
-        crc = google_crc32c.extend((self._salt + self._position) & _MASK, content)
+        crc = google_crc32c.extend((self._salt + self._offset) & _MASK, content)
         return _BATCH_MAGIC + _U32.pack(crc) + content
 
 
-def batch_end(data: bytes, position: int, salt: int) -> int | None:
-    """Where the batch at `position` of a segment ends and its seal begins; None if there is no valid batch."""
-    if data[position : position + 4] != _BATCH_MAGIC or len(data) < position + BATCH_HEAD_BYTES:
+def batch_end(data: bytes, offset: int, salt: int) -> int | None:
+    """Where the batch at `offset` of a segment ends and its seal begins; None if there is no valid batch."""
+    if data[offset : offset + 4] != _BATCH_MAGIC or len(data) < offset + BATCH_HEAD_BYTES:
         return None
-    crc, length = struct.unpack_from("<II", data, position + 4)
-    end: int = position + BATCH_HEAD_BYTES + length
-    if end > len(data) or google_crc32c.extend((salt + position) & _MASK, data[position + 8 : end]) != crc:
+    crc, length = struct.unpack_from("<II", data, offset + 4)
+    end: int = offset + BATCH_HEAD_BYTES + length
+    if end > len(data) or google_crc32c.extend((salt + offset) & _MASK, data[offset + 8 : end]) != crc:
         return None
     return end
 
 
-def decode_batch(data: bytes, position: int, end: int, file: str) -> list[Change]:
-    """The changes of the batch at `position`, whose checksum `batch_end` has checked.
+def decode_batch(data: bytes, offset: int, end: int, file: str) -> list[Change]:
+    """The changes of the batch at `offset`, whose checksum `batch_end` has checked.
 
     Raises:
         CorruptionError: the batch holds records that this version does not know.
@@ -294,10 +294,10 @@ def decode_batch(data: bytes, position: int, end: int, file: str) -> list[Change
     changes: list[Change] = []
     block: EntryBlock | None = None
     term = -1
-    position += BATCH_HEAD_BYTES
-    while position < end:
-        if position + _ENTRY_FIXED_BYTES <= end and data[position + _TYPE_OFFSET] == _TYPE_ENTRY:
-            length, _, kind, _, entry_term, index, _ = _ENTRY.unpack_from(data, position + _CRC_BYTES)
+    offset += BATCH_HEAD_BYTES
+    while offset < end:
+        if offset + _ENTRY_FIXED_BYTES <= end and data[offset + _TYPE_OFFSET] == _TYPE_ENTRY:
+            length, _, kind, _, entry_term, index, _ = _ENTRY.unpack_from(data, offset + _CRC_BYTES)
             if block is None or index != block.first + len(block.offsets):
                 block, term = EntryBlock(index), -1
                 changes.append(block)
@@ -307,39 +307,39 @@ def decode_batch(data: bytes, position: int, end: int, file: str) -> list[Change
             if kind == EntryKind.CONFIG:
                 block.configs.append(index)
             record_bytes = length + _CRC_BYTES + _LENGTH_AND_TYPE_BYTES
-            block.offsets.append(position)
+            block.offsets.append(offset)
             block.lengths.append(record_bytes)
         else:
             block = None
-            change, record_bytes = _decode_small_record(data, position, end, file)
+            change, record_bytes = _decode_small_record(data, offset, end, file)
             changes.append(change)
-        position += record_bytes
-    if position != end:
+        offset += record_bytes
+    if offset != end:
         raise CorruptionError("a record is longer than its batch", file=file, offset=end)
     return changes
 
 
-def _decode_small_record(data: bytes, position: int, end: int, file: str) -> tuple[HardState | Cut, int]:
-    if position + _CRC_BYTES + _LENGTH_AND_TYPE_BYTES <= end:
-        record_type = data[position + _TYPE_OFFSET]
-        if record_type == _TYPE_HARD_STATE and position + _CRC_BYTES + _HARD_STATE.size <= end:
-            _, _, term, voted_for = _HARD_STATE.unpack_from(data, position + _CRC_BYTES)
+def _decode_small_record(data: bytes, offset: int, end: int, file: str) -> tuple[HardState | Cut, int]:
+    if offset + _CRC_BYTES + _LENGTH_AND_TYPE_BYTES <= end:
+        record_type = data[offset + _TYPE_OFFSET]
+        if record_type == _TYPE_HARD_STATE and offset + _CRC_BYTES + _HARD_STATE.size <= end:
+            _, _, term, voted_for = _HARD_STATE.unpack_from(data, offset + _CRC_BYTES)
             return HardState(term, voted_for or None), _CRC_BYTES + _HARD_STATE.size
-        if record_type == _TYPE_CUT and position + _CRC_BYTES + _CUT.size <= end:
-            _, _, first_removed, term_before = _CUT.unpack_from(data, position + _CRC_BYTES)
+        if record_type == _TYPE_CUT and offset + _CRC_BYTES + _CUT.size <= end:
+            _, _, first_removed, term_before = _CUT.unpack_from(data, offset + _CRC_BYTES)
             return Cut(first_removed, term_before), _CRC_BYTES + _CUT.size
-    raise CorruptionError("the record's type is unknown", file=file, offset=position)
+    raise CorruptionError("the record's type is unknown", file=file, offset=offset)
 
 
-def decode_entry(data: bytes, start: int, length: int, position: int, salt: int, file: str) -> Entry:
-    """The entry whose record, of `length` bytes, is at `position` of a segment and at `start` of `data`.
+def decode_entry(data: bytes, start: int, length: int, offset: int, salt: int, file: str) -> Entry:
+    """The entry whose record, of `length` bytes, is at `offset` of a segment and at `start` of `data`.
 
     Raises:
         CorruptionError: the record's checksum is wrong.
     """
     record = data[start + _CRC_BYTES : start + length]
-    if google_crc32c.extend((salt + position) & _MASK, record) != _U32.unpack_from(data, start)[0]:
-        raise CorruptionError("an entry's checksum is wrong", file=file, offset=position)
+    if google_crc32c.extend((salt + offset) & _MASK, record) != _U32.unpack_from(data, start)[0]:
+        raise CorruptionError("an entry's checksum is wrong", file=file, offset=offset)
     _, _, kind, id_length, term, index, time_ms = _ENTRY.unpack_from(record)
     body = _ENTRY.size + id_length
     return Entry(term, index, _KINDS[kind], record[_ENTRY.size : body], record[body:], time_ms)
@@ -348,30 +348,28 @@ def decode_entry(data: bytes, start: int, length: int, position: int, salt: int,
 # --- seals ----------------------------------------------------------------------------------------------------------
 
 
-def encode_seal(salt: int, position: int, *, closing: bool = False) -> bytes:
-    """The seal at `position` of a segment; `closing` if another segment follows."""
+def encode_seal(salt: int, offset: int, *, closing: bool = False) -> bytes:
+    """The seal at `offset` of a segment; `closing` if another segment follows."""
     magic = _CLOSING_SEAL_MAGIC if closing else _SEAL_MAGIC
-    return magic + _U32.pack(google_crc32c.extend((salt + position) & _MASK, magic))
+    return magic + _U32.pack(google_crc32c.extend((salt + offset) & _MASK, magic))
 
 
-def is_seal(data: bytes, position: int, salt: int) -> bool:
-    """Whether a valid seal of either kind is at `position`."""
-    return data[position : position + SEAL_BYTES] == encode_seal(salt, position) or is_closing_seal(
-        data, position, salt
-    )
+def is_seal(data: bytes, offset: int, salt: int) -> bool:
+    """Whether a valid seal of either kind is at `offset`."""
+    return data[offset : offset + SEAL_BYTES] == encode_seal(salt, offset) or is_closing_seal(data, offset, salt)
 
 
-def is_closing_seal(data: bytes, position: int, salt: int) -> bool:
-    """Whether the seal at `position` says that another segment follows."""
-    return data[position : position + SEAL_BYTES] == encode_seal(salt, position, closing=True)
+def is_closing_seal(data: bytes, offset: int, salt: int) -> bool:
+    """Whether the seal at `offset` says that another segment follows."""
+    return data[offset : offset + SEAL_BYTES] == encode_seal(salt, offset, closing=True)
 
 
-def anything_valid_after(data: bytes, position: int, salt: int) -> bool:
-    """Whether a valid batch or seal follows `position`, which proves that the batch at `position` was synced."""
+def anything_valid_after(data: bytes, offset: int, salt: int) -> bool:
+    """Whether a valid batch or seal follows `offset`, which proves that the batch at `offset` was synced."""
     return any(
         batch_end(data, found, salt) is not None or is_seal(data, found, salt)
         for magic in (_SEAL_MAGIC, _CLOSING_SEAL_MAGIC, _BATCH_MAGIC)
-        for found in _offsets_of(magic, data, position + 1)
+        for found in _offsets_of(magic, data, offset + 1)
     )
 
 

@@ -200,11 +200,11 @@ class RaftLog:
             self._write_if_room(self._file, bytes(end - start), start)
             self._reserved = end
 
-    def _write_if_room(self, file: File, data: bytes, position: int) -> None:
+    def _write_if_room(self, file: File, data: bytes, offset: int) -> None:
         """Write a seal or reserved zeros. Nobody waits until they are durable, and nothing is lost without them."""
         with self._poisoned_by_failure():
             try:
-                file.write(position, data)
+                file.write(offset, data)
             except DiskFullError:
                 return
 
@@ -406,11 +406,11 @@ def _make_durable(file: File, newest: SegmentIndex, recovered: Recovered) -> Non
     if recovered.unsealed is None:
         file.sync()
         return
-    position, data = recovered.unsealed
+    offset, data = recovered.unsealed
     # The batch is written again: after a failed sync of the last process it may be only in the page cache.
-    file.write(position, data)
+    file.write(offset, data)
     file.sync()
-    seal_at = position + len(data)
+    seal_at = offset + len(data)
     try:
         file.write(seal_at, encode_seal(newest.salt, seal_at))
     except DiskFullError:

@@ -73,9 +73,9 @@ def _read_file(disk: Disk, name: str) -> bytes:
         file.close()
 
 
-def _is_blank(data: bytes, position: int) -> bool:
+def _is_blank(data: bytes, offset: int) -> bool:
     """Whether the rest of a segment is zeros, reserved for batches. If it was a batch, the next header will tell."""
-    return not data[position:].strip(b"\0")
+    return not data[offset:].strip(b"\0")
 
 
 def _missing(sequence: int) -> CorruptionError:
@@ -88,7 +88,7 @@ class Recovered:
     Attributes:
         index: of all entries. The next batch goes to `size_bytes` of its newest segment.
         hard_state: the newest one.
-        unsealed: position and bytes of the newest batch if it has no seal, for then it may be in the page cache only.
+        unsealed: offset and bytes of the newest batch if it has no seal, for then it may be in the page cache only.
         is_torn: the newest segment ends with a batch that a crash interrupted.
         configs: the indexes of the entries that hold a configuration, ascending.
         obsolete: the names of segments that a snapshot has replaced; a crash kept them from being deleted.
@@ -117,36 +117,36 @@ class Recovered:
     def read_batches(self, data: bytes, *, is_newest: bool) -> None:
         """Read the batches of the segment whose bytes are `data`. Raises `CorruptionError`; see `format`."""
         segment = self.index.segments[-1]
-        position = HEADER_BYTES
+        offset = HEADER_BYTES
         last_start = 0
         end = HEADER_BYTES - SEAL_BYTES
-        while position < len(data):
-            found = batch_end(data, position, segment.salt)
+        while offset < len(data):
+            found = batch_end(data, offset, segment.salt)
             if found is None:
-                if _is_blank(data, position):
+                if _is_blank(data, offset):
                     break
-                if not is_newest or anything_valid_after(data, position, segment.salt):
-                    raise CorruptionError("a synced batch's checksum is wrong", file=segment.name, offset=position)
+                if not is_newest or anything_valid_after(data, offset, segment.salt):
+                    raise CorruptionError("a synced batch's checksum is wrong", file=segment.name, offset=offset)
                 self.is_torn = True
                 break
-            for change in decode_batch(data, position, found, segment.name):
-                self._apply(change, segment.name, position)
-            last_start, end = position, found
-            position = end + SEAL_BYTES
-        segment.size_bytes = position
+            for change in decode_batch(data, offset, found, segment.name):
+                self._apply(change, segment.name, offset)
+            last_start, end = offset, found
+            offset = end + SEAL_BYTES
+        segment.size_bytes = offset
         if is_newest:
             if is_closing_seal(data, end, segment.salt):
                 raise _missing(segment.sequence + 1)
             if last_start and not is_seal(data, end, segment.salt):
                 self.unsealed = last_start, data[last_start:end]
 
-    def _apply(self, change: Change, file: str, position: int) -> None:
+    def _apply(self, change: Change, file: str, offset: int) -> None:
         if isinstance(change, HardState):
             self.hard_state = change
             return
         problem = self.index.problem_of(change)
         if problem:
-            raise CorruptionError(problem, file=file, offset=position)
+            raise CorruptionError(problem, file=file, offset=offset)
         self.index.apply(change)
         if isinstance(change, Cut):
             self.configs = [index for index in self.configs if index < change.first_removed]

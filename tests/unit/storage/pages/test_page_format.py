@@ -6,7 +6,7 @@ import pytest
 
 from mynode.base.disk_memory import MemoryDisk
 from mynode.base.errors import CorruptionError
-from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Place
+from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Location
 from mynode.storage.pages.format import (
     HEADER_BYTES,
     PAGE_BYTES,
@@ -34,40 +34,40 @@ SOURCE = PageFile(MemoryDisk().create("unused"))
 
 @pytest.mark.parametrize("length", [0, 1, PAGE_BYTES - HEADER_BYTES, PAGE_BYTES - HEADER_BYTES + 1, 100_000])
 @pytest.mark.parametrize("tombstones", [False, True])
-def test_a_run_is_whole_pages_and_its_place_says_which(length: int, tombstones: bool) -> None:
+def test_a_run_is_whole_pages_and_its_location_says_which(length: int, tombstones: bool) -> None:
     content = bytes(range(256)) * (length // 256) + bytes(length % 256)
-    data, place = encode_run(77, Kind.LEAF, content, tombstones=tombstones)
-    assert len(data) == PAGE_BYTES * place.pages == PAGE_BYTES * pages_of(length)
-    assert (page_of(place.ref), extent_of(place)) == (77, (77, place.pages))
-    assert bool(place.ref & HAS_TOMBSTONES) is tombstones
-    assert place.ref < 1 << 64
-    assert decode_run(data, 77, place.ref) == (Kind.LEAF, content)
+    data, location = encode_run(77, Kind.LEAF, content, tombstones=tombstones)
+    assert len(data) == PAGE_BYTES * location.pages == PAGE_BYTES * pages_of(length)
+    assert (page_of(location.ref), extent_of(location)) == (77, (77, location.pages))
+    assert bool(location.ref & HAS_TOMBSTONES) is tombstones
+    assert location.ref < 1 << 64
+    assert decode_run(data, 77, location.ref) == (Kind.LEAF, content)
 
 
-def test_a_run_counts_in_its_own_place_only() -> None:
-    data, place = encode_run(77, Kind.LEAF, b"content")
+def test_a_run_counts_in_its_own_location_only() -> None:
+    data, location = encode_run(77, Kind.LEAF, b"content")
     with pytest.raises(CorruptionError, match=re.escape(f"tree.pages at byte {78 * PAGE_BYTES}: the page's checksum")):
         decode_run(data, 78)
     other, _ = encode_run(77, Kind.LEAF, b"newer content")
     with pytest.raises(CorruptionError, match="a write was lost"):
-        decode_run(other, 77, place.ref)
+        decode_run(other, 77, location.ref)
 
 
 def test_nodes_come_back_as_they_were() -> None:
     leaf = Leaf(9, [b"a", b"b"], [(1, b"x"), (1 << 60, None)])
     content, tombstones = encode_leaf(leaf)
     assert tombstones
-    again = decode_node(Kind.LEAF, content, Place(7, 1), SOURCE)
+    again = decode_node(Kind.LEAF, content, Location(7, 1), SOURCE)
     assert isinstance(again, Leaf)
-    assert (again.keys, again.records, again.long, again.place) == (leaf.keys, leaf.records, None, Place(7, 1))
+    assert (again.keys, again.records, again.long, again.location) == (leaf.keys, leaf.records, None, Location(7, 1))
     inner = Inner(9, [b"k"], [1 << 63 | 4, 6], [3, 1 << 60])
     content, tombstones = encode_inner(inner)
     assert not tombstones
-    back = decode_node(Kind.INNER, content, Place(7, 1), SOURCE)
+    back = decode_node(Kind.INNER, content, Location(7, 1), SOURCE)
     assert isinstance(back, Inner)
     assert (back.separators, back.children, back.newest) == (inner.separators, inner.children, inner.newest)
     with pytest.raises(CorruptionError, match="a page of kind 'value' does not belong here"):
-        decode_node(Kind.VALUE, content, Place(7, 1), SOURCE)
+        decode_node(Kind.VALUE, content, Location(7, 1), SOURCE)
 
 
 def test_a_meta_stands_in_the_page_of_its_number() -> None:
