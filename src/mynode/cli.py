@@ -133,8 +133,8 @@ DEFAULT_TOKEN_FILE = Path("data/cluster-token")
 _ACCESS: Mapping[str, object] = {
     "ca": Annotated[Path | None, typer.Option(envvar="MYNODE_CA", help="The CA's certificate, for encryption.")],
     "cert": Annotated[Path | None, typer.Option(envvar="MYNODE_CERT", help="Your own certificate.")],
-    "key": Annotated[Path | None, typer.Option(envvar="MYNODE_KEY", help="Its private key.")],
-    "user": Annotated[str | None, typer.Option("--user", "-U", envvar="MYNODE_USER", help="Who logs in.")],
+    "key": Annotated[Path | None, typer.Option(envvar="MYNODE_KEY", help="The private key of your certificate.")],
+    "user": Annotated[str | None, typer.Option("--user", "-U", envvar="MYNODE_USER", help="The user name.")],
     "password": Annotated[
         bool, typer.Option("--password", "-W", help="Ask for the password, if it is not in MYNODE_PASSWORD.")
     ],
@@ -180,7 +180,7 @@ def cluster(
 @_with_access
 def console(
     addresses: _Addresses = None,
-    port: Annotated[int, typer.Option(min=1, max=65_535, help="Port of the page, on this machine.")] = 9600,
+    port: Annotated[int, typer.Option(min=1, max=65_535, help="Local port of the web page.")] = 9600,
 ) -> None:
     """Show any running cluster on a web page: its nodes, messages, logs and statements."""
     from mynode.console.server import run_console
@@ -245,10 +245,12 @@ def export(
     output_format: Annotated[
         Literal["sql", "csv"], typer.Option("--format", help="SQL for psql and `mynode sql`, or a CSV file per table.")
     ] = "sql",
-    embedded: Annotated[Path | None, typer.Option(help="As for `mynode sql`.", show_default=False)] = None,
+    embedded: Annotated[
+        Path | None, typer.Option(help="Export this data directory with a node in this process.", show_default=False)
+    ] = None,
     database: Annotated[str, typer.Option("--database", "-d", help="The database to export.")] = "mynode",
 ) -> None:
-    """Write a database as SQL or CSV, all as of one moment."""
+    """Export a consistent snapshot of a database as SQL or CSV."""
     from mynode.shell.export import export as export_database
 
     target = _joined(addresses) if embedded is None else f"file:{embedded}"
@@ -301,10 +303,10 @@ def members_list(
 def members_add(
     node: Annotated[str, typer.Argument(metavar="ID=HOST:PORT", help="The new node, which must be running.")],
     addresses: _Addresses = None,
-    timeout: Annotated[float, typer.Option(help="Seconds to wait for the node to catch up and vote.")] = 600,
+    timeout: Annotated[float, typer.Option(help="Seconds to wait for the node to catch up and become a voter.")] = 600,
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
-    """Add a node that was started with the setting `join`, and wait until it votes."""
+    """Add a node that was started with the setting `join`, and wait until it is a voter."""
     from mynode.cluster.members import add_member
 
     raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout))
@@ -396,7 +398,7 @@ def simulate(
     runs: Annotated[int, typer.Option(min=1, help="Number of runs, with ascending seeds; stops at a failure.")] = 1,
     lease_reads: Annotated[bool, typer.Option("--lease-reads", help="Turn leader leases on.")] = False,
     record: Annotated[
-        Path | None, typer.Option(help="Write what happens to this file, for the console's page.", show_default=False)
+        Path | None, typer.Option(help="Record the run in this file, for replay in the console.", show_default=False)
     ] = None,
 ) -> None:
     """Run a cluster with faults in this process, in virtual time, and check that its clients saw a correct history."""
@@ -431,13 +433,15 @@ def backup(
     ] = None,
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
-    """Copy the data of a running cluster into a file, all as of one moment. Writers need not stop."""
+    """Write a consistent backup of a running cluster to a file. Clients can keep writing."""
     from mynode.cluster.backup import back_up
 
     raise typer.Exit(back_up(file, _joined(addresses), since, cluster_token_file))
 
 
-_NewDirectory: TypeAlias = Annotated[Path, typer.Option(help="The new cluster's directory, empty or missing.")]
+_NewDirectory: TypeAlias = Annotated[
+    Path, typer.Option(help="The new cluster's directory, which must be empty or not exist.")
+]
 
 
 @app.command()
@@ -451,7 +455,7 @@ def restore(
         str | None, typer.Option(help="Restore the data as of this time, such as '2030-01-31 12:00:00+00'.")
     ] = None,
 ) -> None:
-    """Make a new cluster from backups. Start it with `mynode cluster --data-dir DIR --nodes N`."""
+    """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR --nodes N`."""
     from mynode.cluster.restore import restore as restore_backups
 
     raise typer.Exit(restore_backups(files, data_dir, nodes, at))
@@ -463,7 +467,7 @@ def recover(
     lost: Annotated[str, typer.Option(metavar="ID,…", help="The ids of all other nodes, which are lost for good.")],
     data_dir: _NewDirectory,
 ) -> None:
-    """Make a new cluster of one node from what is left of a cluster that has lost its majority."""
+    """Create a one-node cluster from the survivors of a cluster that has lost its majority."""
     from mynode.cluster.recover import recover as recover_cluster
 
     raise typer.Exit(recover_cluster(directories, lost, data_dir))
@@ -494,7 +498,7 @@ def repair(directory: _Directory) -> None:
 @app.command()
 def dump(
     directory: _Directory,
-    rows: Annotated[int, typer.Option(help="Number of rows to show of each table.")] = 5,
+    rows: Annotated[int, typer.Option(help="Number of rows to show from each table.")] = 5,
     entries: Annotated[int, typer.Option(help="Number of entries to show from the end of the raft log.")] = 20,
 ) -> None:
     """Show the contents of stopped nodes' files: meta pages, tables and log entries."""

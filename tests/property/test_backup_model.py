@@ -117,7 +117,7 @@ def test_files_that_do_not_follow_each_other_are_named(tmp_path: Path) -> None:
         (full, second): f"{second} continues the backup 1, but {full} comes before it",
         (first, second): f"{first} continues the backup 0, but nothing comes before it",
         (full, second, first): f"{second} continues the backup 1, but {full} comes before it",
-        (full, full): f"{full} is a full backup, so it must come first, and no other file with it",
+        (full, full): f"{full} is a full backup, so it must come first, and only incremental backups may follow",
         (tmp_path / "none",): f"cannot read the backup {tmp_path / 'none'}: No such file or directory",
     }.items():
         with pytest.raises(ConfigError) as caught, open_backups(order):

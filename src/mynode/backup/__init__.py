@@ -1,2 +1,1 @@
-"""Backups: a consistent copy of a cluster's state in one file, copies of what changed since, and new clusters from
-them."""
+"""Full and incremental backups of a cluster's state, and new clusters built from them."""

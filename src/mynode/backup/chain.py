@@ -1,7 +1,7 @@
 """Reads a full backup together with the incremental ones that continue it, as one sequence of records.
 
-All files are read in parallel, once and from beginning to end: when the newest says that a range is unchanged, the file
-before it is read on up to that range. So every byte is checked, and the memory needed does not depend on their size.
+All files are read in parallel, once and from beginning to end: when the newest says that a range is unchanged, the
+previous file is advanced to that range. So every byte is checked, and the memory needed does not depend on their size.
 """
 
 from __future__ import annotations
@@ -33,7 +33,9 @@ class Backup:
         if not isinstance(title, Title):
             raise CorruptionError("the backup does not begin with its title", file=str(self._path), offset=0)
         if title.base_id is None and self._base is not None:
-            raise ConfigError(f"{self._path} is a full backup, so it must come first, and no other file with it")
+            raise ConfigError(
+                f"{self._path} is a full backup, so it must come first, and only incremental backups may follow"
+            )
         if title.base_id is not None and (self._base is None or self._base.title.id != title.base_id):
             before = "nothing" if self._base is None else str(self._base._path)
             raise ConfigError(

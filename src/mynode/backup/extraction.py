@@ -1,4 +1,4 @@
-"""The node's side of a backup: makes the blocks of a backup from a read view, a few milliseconds' work at a time."""
+"""The node's side of a backup: builds its blocks from a read view, a few milliseconds' work at a time."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ _RANGES_AT_ONCE = 1_000
 
 class KnownRanges(Frozen):
     """Consecutive ranges of the last backup: where they begin, how many records each had, and where the last one ends
-    (None: there is no other)."""
+    (None: at the end of the key space).
+    """
 
     lows: Sequence[bytes]
     counts: Sequence[int]
@@ -24,7 +25,8 @@ class KnownRanges(Frozen):
 
 
 class Extraction:
-    """Makes the blocks after the title. Its iterators yield an encoded block, or None when others should have a turn.
+    """Builds the blocks after the title. Its iterators yield an encoded block, or None when other tasks should have a
+    turn.
 
     For a full backup, call `changed` with the whole key space; for an incremental one, call `compare` with all known
     ranges, in order. Then call `finish`.

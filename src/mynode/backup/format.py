@@ -58,8 +58,8 @@ _LENGTH: Final = struct.Struct("<I")
 class Title(Frozen):
     """Describes a backup: the state of a cluster at one version.
 
-    `id` identifies the file's content. `base_id` and `base_name` are those of the backup that this one continues; None
-    for a full backup.
+    `id` identifies the file's content. `base_id` and `base_name` identify the backup that this one continues; None for
+    a full backup.
     """
 
     cluster_id: str
@@ -79,7 +79,9 @@ class Records(Frozen):
 
 
 class Unchanged(Frozen):
-    """Consecutive ranges that are as in the backup before: where they begin, and how many records each has."""
+    """Consecutive ranges that are unchanged since the previous backup: where they begin, and how many records each
+    has.
+    """
 
     lows: Sequence[bytes]
     counts: Sequence[int]

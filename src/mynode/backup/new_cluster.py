@@ -1,4 +1,4 @@
-"""Makes the data directories of a new cluster that begins with a given state.
+"""Creates the data directories of a new cluster that begins with a given state.
 
 | path                   | contents                                                                              |
 |------------------------|---------------------------------------------------------------------------------------|
@@ -33,7 +33,7 @@ from mynode.storage.pages.page_file import PageFile
 from mynode.storage.raft_log import RaftLog
 
 _STEP_BYTES: Final = 16 * MIB
-"""After this many bytes, the tree is written to the disk, so that it need not fit into the memory."""
+"""After this many bytes, the tree is written to disk, so that it need not fit in memory."""
 _CACHE_BYTES: Final = 16 * MIB
 _TERM: Final = 1
 
@@ -72,7 +72,7 @@ def new_directory(directory: Path) -> Iterator[Path]:
 def make_nodes(
     draft: Path, cluster_id: str, nodes: int, state: Iterable[tuple[bytes, bytes]], version: Version
 ) -> None:
-    """Make the data directories of nodes 1 to `nodes` in `draft`. All begin with `state`, as of `version`.
+    """Create the data directories of nodes 1 to `nodes` in `draft`. All begin with `state`, as of `version`.
 
     Raises:
         DiskError: the disk failed or is full.

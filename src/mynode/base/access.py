@@ -1,4 +1,4 @@
-"""Where a cluster is, and how a client gets in: `HOST:PORT,HOST:PORT?ca=ca.crt&user=ada&password=secret`.
+"""Connection strings, with addresses and credentials: `HOST:PORT,HOST:PORT?ca=ca.crt&user=ada&password=secret`.
 
 | option     | environment       | meaning                                                    |
 |------------|-------------------|------------------------------------------------------------|
@@ -8,7 +8,7 @@
 | `user`     | `MYNODE_USER`     | who logs in; by default, the user of the certificate       |
 | `password` | `MYNODE_PASSWORD` | the user's password                                        |
 
-An option takes precedence over the environment. Characters with a meaning in URLs are written as there: `%26` for `&`.
+An option takes precedence over the environment. Special characters are percent-encoded, as in URLs: `%26` for `&`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ OPTIONS: Final = ("ca", "cert", "key", "user", "password")
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """How a client gets into a cluster. Without certificates, connections are not encrypted."""
+    """A client's credentials. Without certificates, connections are not encrypted."""
 
     certificates: Certificates | None = None
     user: str | None = None
@@ -46,7 +46,7 @@ class Access:
 
 
 def read_credentials(header: str) -> tuple[str | None, str]:
-    """The user and the password in the header `authorization`. Without a valid one, None and nothing."""
+    """The user and password in an `authorization` header; `(None, "")` if it is missing or invalid."""
     scheme, _, encoded = header.partition(" ")
     try:
         name, colon, password = b64decode(encoded, validate=True).decode().partition(":")
@@ -59,7 +59,7 @@ PLAIN: Final = Access()
 
 
 class Target(Frozen):
-    """The addresses of some of a cluster's nodes, and how to get in."""
+    """The addresses of some of a cluster's nodes, and the credentials for them."""
 
     addresses: tuple[Address, ...]
     access: Access = PLAIN

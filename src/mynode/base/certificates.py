@@ -1,4 +1,4 @@
-"""The TLS certificates of a node or a client: PEM files, which are read again after they were renewed.
+"""The TLS certificates of a node or a client: PEM files, which are reloaded when they are renewed.
 
 Members and clients trust one CA. A node's certificate contains these alternative names:
 
@@ -25,18 +25,18 @@ GRPC: Final = "h2"
 HTTP: Final = "http/1.1"
 POSTGRESQL: Final = "postgresql"
 PROTOCOLS: Final = (POSTGRESQL, HTTP, GRPC)
-"""The protocols of ALPN that a node speaks. If a client offers several, the first one counts."""
+"""The ALPN protocols that a node speaks, in order of preference."""
 
 
 class Certificates:
-    """A CA's certificate, and a certificate of one's own with its key.
+    """A CA's certificate, and this process's own certificate and key.
 
     If a file changes, later connections use its new contents. If they cannot be used, for example because only one of
     two files was replaced so far, the old ones stay in use.
 
     Args:
         ca: the file with the certificates that are trusted.
-        cert: one's own certificate, followed by those of intermediate CAs. Only clients can do without.
+        cert: this process's certificate, followed by any intermediate certificates. Optional for clients.
         key: the private key of `cert`; None if it is in the same file.
     """
 
@@ -84,7 +84,7 @@ class Certificates:
             reason = error.reason if isinstance(error, ssl.SSLError) else getattr(error, "strerror", None)
             raise ConfigError(
                 f"cannot use the certificate {reading}: {(reason or str(error)).replace('_', ' ').lower()}",
-                hint="It must be in the format PEM, with its key and without a password.",
+                hint="It must be in PEM format, and its key must not be protected by a password.",
             ) from error
         return context
 

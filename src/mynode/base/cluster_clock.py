@@ -32,7 +32,7 @@ from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_CLOCK_ERROR_S
 
 READINGS_KEPT: Final = 3
-"""The number of readings kept per node. The highest counts, since a delayed message makes a clock look slow."""
+"""The number of readings kept per node. The highest is used, since a delayed message makes a clock look slow."""
 READING_EXPIRES_S: Final = 10.0
 
 

@@ -24,7 +24,7 @@ SECTOR_BYTES = 512
 
 
 class Operation(Enum):
-    """The operations that `MemoryDisk.fail` can let fail. `fail_power_after` counts all of them except reads."""
+    """The operations that `MemoryDisk.fail` can break. `fail_power_after` counts all of them except reads."""
 
     READ = "read"
     WRITE = "write"
@@ -274,7 +274,7 @@ class MemoryDisk:
         self._syncs_with_power[name] = after
 
     def fail(self, operation: Operation, *, after: int = 0) -> None:
-        """Let one call of this kind fail with a `DiskError`, after `after` more successful ones."""
+        """Make one call of this kind fail with a `DiskError`, after `after` more successful ones."""
         self._faults[operation] = after
 
     def clear_faults(self) -> None:

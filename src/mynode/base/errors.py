@@ -210,7 +210,7 @@ class RemovedError(MyNodeError):
 
 
 class WrongIncarnationError(MyNodeError):
-    """A node uses another data directory than the one that the cluster has recorded for it."""
+    """A node uses a different data directory from the one that the cluster has recorded for it."""
 
     sqlstate = "MN003"
     deterministic = False
@@ -222,9 +222,9 @@ class WrongIncarnationError(MyNodeError):
 
 
 class NotProvenError(MyNodeError):
-    """The caller has not proven who it is: by a token, a certificate or a password, or not over TLS.
+    """The caller has not authenticated with a token, certificate or password, or has not used TLS where required.
 
-    All nodes of a cluster say the same, so there is no use in asking another one.
+    Every node gives the same answer, so there is no point in trying another.
     """
 
     sqlstate = "28000"

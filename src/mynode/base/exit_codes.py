@@ -25,7 +25,7 @@ EXIT_USAGE: Final = 2
 EXIT_UNREACHABLE: Final = 3
 """No node is reachable, or none with a quorum."""
 EXIT_DAMAGED: Final = 4
-"""A node's files are damaged, missing or belong to another node, so a restart would not help. `mynode repair` does."""
+"""A node's files are damaged, missing or belong to another node, so a restart would not help. See `mynode repair`."""
 EXIT_REMOVED: Final = 5
 """The node was removed from its cluster, so a restart would not help."""
 EXIT_INTERRUPTED: Final = 130

@@ -42,7 +42,7 @@ class Owner:
 
 
 class Descriptor(Protocol):
-    """Something with an open file or socket."""
+    """An object with an open file or socket."""
 
     def fileno(self) -> int:
         """The descriptor; -1 once it is closed."""

@@ -15,7 +15,7 @@ def invariant(condition: bool, message: str) -> None:
 
 
 def unreachable(message: str) -> NoReturn:
-    """Raise `InvariantViolation(message)`, at a place that the program reaches only by a bug."""
+    """Raise `InvariantViolation(message)` in code that only a bug can reach."""
     raise InvariantViolation(message)
 
 

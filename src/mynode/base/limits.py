@@ -26,19 +26,19 @@ MAX_JOINED_TABLES: Final = 300
 MAX_GROUPING_SETS: Final = 4_096
 """Lists of expressions by which one query groups its rows, from ROLLUP, CUBE and GROUPING SETS."""
 MAX_IDENTIFIER_BYTES: Final = 63
-"""As PostgreSQL's NAMEDATALEN - 1. Longer names are truncated, as there."""
+"""PostgreSQL's NAMEDATALEN - 1. Longer names are truncated, as in PostgreSQL."""
 MAX_COLUMNS: Final = 1_600
 MAX_INDEX_COLUMNS: Final = 32
+"""PostgreSQL's INDEX_MAX_KEYS."""
 MAX_ROW_ENTRIES: Final = 100
-"""As PostgreSQL's INDEX_MAX_KEYS."""
 MAX_KEY_BYTES: Final = 8 * KIB
 MAX_ROW_BYTES: Final = 4 * MIB
 MAX_TRANSACTION_BYTES: Final = 8 * MIB
 """One log entry of a transaction: its read set, write set and result."""
 MAX_WRITES_BYTES: Final = 32 * MIB
-"""What a transaction can write. If this does not fit into one entry, parts of it come in entries of their own."""
+"""The writes of one transaction. If they do not fit into one entry, they are split into parts."""
 WRITES_PART_BYTES: Final = 1 * MIB
-"""About the size of such a part."""
+"""The approximate size of each part."""
 MAX_STORED_RESULT_BYTES: Final = 1 * MIB
 """The rows that a single writing statement returns. They are replicated, so that a retry gets the same result."""
 MAX_READ_SET_ITEMS: Final = 4_096
@@ -76,9 +76,9 @@ KEPT_ANSWERS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate
 size."""
 MAX_WITH_USES: Final = 1_000
-"""How often one statement can use queries of WITH. Each use plans the query again, with the WITH queries it uses."""
+"""How often one statement can use WITH queries. Each use plans the query again, with the WITH queries it uses."""
 KEPT_CATALOGS: Final = 16
-"""Databases whose catalogs a node keeps in memory; of another one it is read for a statement that needs it."""
+"""The number of databases whose catalogs a node caches. Other catalogs are read on demand."""
 PLAN_CACHE_ENTRIES: Final = 1_024
 PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
@@ -116,13 +116,13 @@ PRECEDENCE_REST_TICKS: Final = 2
 """The pause between two such transactions, in which the others make progress."""
 PRECEDENCE_PATIENCE_MS: Final = 10_000
 LANE_PRECEDENCE_PATIENCE_MS: Final = 250
-"""How long a single statement, or a batch of the lane, waits for precedence before it runs without."""
+"""How long a single statement, or a batch of the lane, waits for precedence before it runs without it."""
 MAX_CLAIMS_AT_ONCE: Final = 1_000
 """Rows that one SELECT … FOR UPDATE can claim. If it finds more, it claims none, and others do not wait for it."""
 MAX_CLAIMED_ROWS: Final = 100_000
 """Rows that all transactions of the cluster together can have claimed."""
 CLAIMS_TOLD: Final = 1_000
-"""Claimed rows that the leader names to a transaction which skips them."""
+"""The number of claimed rows that the leader reports to a transaction with SKIP LOCKED."""
 CLAIM_TICKS: Final = 1_200
 """How long a claim lasts at most."""
 MAX_HELD_BYTES: Final = 16 * MIB
@@ -165,7 +165,7 @@ IDLE_IN_TRANSACTION_TIMEOUT_S: Final = 60
 """A transaction with writes is rolled back after its client has been idle for this long."""
 DEFAULT_STATEMENT_TIMEOUT_S: Final = 30
 VIEW_TIMEOUT_S: Final = 300
-"""The maximum age of a read view. Then the statement that uses it ends; an idle transaction gets a new view."""
+"""The maximum age of a read view. After that, the statement that uses it ends; an idle transaction gets a new view."""
 
 # --- replicated state -----------------------------------------------------------------------------------------------
 # These decide what entries do, so they must be the same on all nodes. Changing one changes the state machine.
@@ -287,7 +287,7 @@ invariant(MAX_STATEMENT_BYTES < MAX_REQUEST_FRAME_BYTES, "a statement fits a fra
 invariant(4 * MAX_REQUEST_FRAME_BYTES < MAX_KEPT_BYTES, "a few clients may send their largest frames at once")
 invariant(
     MAX_REPLY_FRAME_BYTES + 3 * MAX_RESULT_ROW_BYTES // 2 < MAX_REQUEST_FRAME_BYTES,
-    "a row fits a frame, where some letters take half as much again as in memory",
+    "a row fits a frame, where some characters take 1.5 times as much space as in memory",
 )
 invariant(
     MAX_APPEND_BYTES + MAX_TRANSACTION_BYTES + MAX_SESSION_STATE_BYTES < MAX_REQUEST_FRAME_BYTES,
@@ -296,11 +296,14 @@ invariant(
 invariant(
     MAX_PREPARED_BYTES + MAX_SESSION_SETTINGS * (MAX_SETTING_BYTES + 3 * MAX_IDENTIFIER_BYTES)
     < MAX_SESSION_STATE_BYTES,
-    "whatever a session may set and prepare is a state",
+    "a session's settings and prepared statements fit its state",
 )
 invariant(MAX_APPEND_BYTES <= MAX_LOAD_BYTES <= LOG_TAIL_BYTES, "an append is filled by one load")
 invariant(MAX_TRANSACTION_BYTES + MAX_APPEND_BYTES < MAX_REQUEST_FRAME_BYTES, "any append fits a frame")
-invariant(MIN_RETENTION_ENTRIES <= RETENTION_ENTRIES <= MAX_RETENTION_ENTRIES, "the default could be set")
+invariant(
+    MIN_RETENTION_ENTRIES <= RETENTION_ENTRIES <= MAX_RETENTION_ENTRIES,
+    "the default retention is within the allowed range",
+)
 invariant(2 * SNAPSHOT_CHUNK_BYTES < MAX_REQUEST_FRAME_BYTES, "a part of a snapshot fits a frame")
-invariant(SEGMENT_BYTES < MAX_LOG_BYTES, "a log is a few segments at least")
+invariant(SEGMENT_BYTES < MAX_LOG_BYTES, "a log has room for several segments")
 invariant(2 * HEARTBEAT_TICKS < ELECTION_TICKS, "a lost heartbeat does not start an election")

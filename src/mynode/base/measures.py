@@ -40,7 +40,7 @@ class Measures:
     """The counts of one node since it started.
 
     Attributes:
-        statements: how long they took, by kind.
+        statements: how long statements took, by kind.
         errors: failed statements, by kind and SQLSTATE.
         commits: how long proposals took, until they were applied on this node.
         syncs: how long it took to write entries to the raft log and sync them.

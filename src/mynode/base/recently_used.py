@@ -1,4 +1,4 @@
-"""A cache for what was made from texts, such as parsed statements and plans."""
+"""A cache for objects derived from text, such as parsed statements and plans."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Entry = TypeVar("Entry")
 
 
 class RecentlyUsed(Generic[Key, Entry]):
-    """The entries that were used last: at most `size`, with texts of at most `limits.PLAN_CACHE_CHARS` together."""
+    """The most recently used entries: at most `size`, with at most `limits.PLAN_CACHE_CHARS` of text in total."""
 
     __slots__ = ("_chars", "_entries", "_size")
 
@@ -22,7 +22,7 @@ class RecentlyUsed(Generic[Key, Entry]):
         self._chars = 0
 
     def get(self, key: Key) -> Entry | None:
-        """The entry, which is now the last one used; None if it is not there."""
+        """Return the entry and mark it as most recently used; None if it is not cached."""
         kept = self._entries.get(key)
         if kept is None:
             return None
@@ -33,7 +33,7 @@ class RecentlyUsed(Generic[Key, Entry]):
         return key in self._entries
 
     def entries(self) -> list[Entry]:
-        """All entries, the last one used at the end."""
+        """All entries, from least to most recently used."""
         return [entry for entry, _ in self._entries.values()]
 
     def put(self, key: Key, chars: int, entry: Entry) -> None:

@@ -42,7 +42,7 @@ _LAST: Final = re.compile(r"(c=([A-Za-z0-9+/=]+),r=([!-+\--~]+)(?:,.*)?),p=([A-Z
 
 @dataclass(frozen=True, slots=True)
 class Verifier:
-    """What a server keeps of a password."""
+    """What a server stores instead of a password."""
 
     iterations: int
     salt: bytes
@@ -95,7 +95,7 @@ class ServerExchange:
         self._covered = ""
 
     def first(self, message: str) -> str:
-        """Message 2, for message 1. Raises `ProtocolViolationError`."""
+        """Answer message 1 with message 2. Raises `ProtocolViolationError`."""
         match = _FIRST.fullmatch(message)
         if match is None:
             raise ProtocolViolationError("malformed SCRAM message")
@@ -106,7 +106,7 @@ class ServerExchange:
         return answer
 
     def last(self, message: str) -> str | None:
-        """Message 4, for message 3; None if the client does not know the password. Raises `ProtocolViolationError`."""
+        """Answer message 3 with message 4; None if the password is wrong. Raises `ProtocolViolationError`."""
         match = _LAST.fullmatch(message)
         if match is None or match[2] != self._header or match[3] != self._nonce:
             raise ProtocolViolationError("malformed SCRAM message")
@@ -127,6 +127,6 @@ def _text(data: bytes) -> str:
 
 
 def _prepared(password: str) -> bytes:
-    """The password in one of its possible encodings (SASLprep, RFC 4013), so that `é` is the same on all keyboards."""
+    """The normalized password (SASLprep, RFC 4013), so that `é` is the same on all keyboards."""
     mapped = "".join(" " if in_table_c12(char) else char for char in password if not in_table_b1(char))
     return normalize("NFKC", mapped).encode() or password.encode()

@@ -70,7 +70,7 @@ class DuplicateTableError(SqlError):
 
 
 class WrongObjectTypeError(SqlError):
-    """The named object has another type than the statement requires, for example a view instead of a table."""
+    """The named object is of the wrong type, for example a view instead of a table."""
 
     sqlstate = "42809"
 
@@ -94,7 +94,7 @@ class DependentObjectsError(SqlError):
 
 
 class InvalidRecursionError(SqlError):
-    """A query of WITH RECURSIVE refers to itself in a way that has no meaning."""
+    """A WITH RECURSIVE query refers to itself in an invalid way."""
 
     sqlstate = "42P19"
 
@@ -244,7 +244,7 @@ class InvalidRegularExpressionError(SqlError):
 
 
 class BadCopyFileFormatError(SqlError):
-    """The data of a COPY is not in the format that the statement says."""
+    """The data of a COPY is not in the format that the statement specifies."""
 
     sqlstate = "22P04"
 
@@ -410,14 +410,14 @@ class InFailedTransactionError(SqlError):
 
 
 class DeadlockError(SqlError):
-    """Transactions wait for rows of each other; this one was chosen to fail."""
+    """Transactions are waiting for each other's rows; this one was chosen to fail."""
 
     sqlstate = "40P01"
     deterministic = False
 
 
 class LockNotAvailableError(SqlError):
-    """Another transaction has claimed a row, and this one does not wait, or not any longer."""
+    """Another transaction has claimed a row, and NOWAIT or `lock_timeout` ended the wait."""
 
     sqlstate = "55P03"
     deterministic = False
@@ -479,7 +479,7 @@ class InvalidSavepointError(SqlError):
 
 
 class JsonPathError(SqlError):
-    """A JSON path does not fit the document. Predicates, `silent` and `@?` take these errors as unknown."""
+    """A JSON path does not fit the document. Predicates, `silent` and `@?` treat these errors as unknown."""
 
 
 class InvalidJsonDatetimeError(JsonPathError):

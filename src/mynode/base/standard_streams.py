@@ -26,8 +26,8 @@ codecs.register_error(ESCAPES, _escaped)
 def prepare_streams() -> None:
     """Make writing work with any encoding, and replace closed streams by /dev/null.
 
-    Otherwise the next opened file, perhaps one of the database, would get the number of the closed stream, and with it
-    the output for that stream.
+    Otherwise the next opened file, perhaps a database file, would get the number of the closed stream, and with it the
+    output for that stream.
     """
     for number in range(3):
         try:

@@ -97,7 +97,7 @@ class Report(ABC):
 
     @abstractmethod
     def note(self, text: str) -> None:
-        """Print a sentence for a person."""
+        """Print a human-readable note."""
 
     @abstractmethod
     def total(self, tally: Tally) -> None:

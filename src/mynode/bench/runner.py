@@ -23,7 +23,7 @@ _MAX_ERRORS = 1_000
 
 @dataclass(slots=True)
 class Tally:
-    """Measurements over some time.
+    """Measurements over a period of time.
 
     Attributes:
         elapsed_s: the duration of the measurement.

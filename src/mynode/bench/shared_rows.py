@@ -96,7 +96,7 @@ class TransferWorkload(Workload):
 
 
 async def _fill(client: Client, table: str, rows: int, value: int) -> None:
-    """Create the table with ids from 0 on, each with this value."""
+    """Create the table with ids starting at 0, each with this value."""
     await make_table(client, table, "INTEGER")
     per_insert = 1_000
     for first in range(0, rows, per_insert):

@@ -41,13 +41,13 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
     cluster = parse_target(addresses)
     token = token_for(cluster, token_file)
     draft = path.with_name(f"{path.name}.unfinished")
-    draft.touch(mode=0o600)  # It gets all data, and the verifiers of all passwords.
+    draft.touch(mode=0o600)  # The file will hold all data, including the password verifiers.
     with draft.open("ab") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise ConfigError(f"another command is writing {path}") from None
-        if path.exists():  # Such a command has just finished, and this is its file.
+        if path.exists():  # Another backup to this path has just finished.
             raise ConfigError(f"{path} exists already")
         try:
             title, progress = trio.run(_from_any_node, cluster, token, since, file)
@@ -99,7 +99,7 @@ async def _copy(
 async def _receive(
     incoming: IncomingBackup, file: BinaryIO, base_id: str | None = None, base_name: str | None = None
 ) -> tuple[Title, Progress]:
-    """Write the title, then all blocks as they are, once their checksums are right."""
+    """Write the title, then all blocks unchanged, after verifying their checksums."""
     about = incoming.beginning
     title = Title(about.cluster_id, about.version, about.time_ms, secrets.token_hex(8), base_id, base_name)
     progress = Progress("copied", about.records)

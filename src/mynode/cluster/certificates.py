@@ -152,7 +152,7 @@ def _write(directory: Path, name: str, certificate: x509.Certificate, key: ec.El
 
 
 def _replace(file: Path, contents: bytes, mode: int) -> None:
-    """Write the file in one step, so that a node never reads a part of it. No one else can ever read a secret one."""
+    """Write the file atomically, so that a node never reads half of it. A key is never readable by other users."""
     draft = file.with_name(f"{file.name}.new")
     draft.unlink(missing_ok=True)
     draft.touch(mode)

@@ -61,7 +61,7 @@ def local_members(nodes: int, base_port: int) -> dict[NodeId, Address]:
     if not 1 <= nodes <= limits.MAX_PEERS + 1:
         raise ConfigError(f"a cluster has 1 to {limits.MAX_PEERS + 1} nodes, not {nodes}")
     if not 1 <= base_port <= 65_536 - nodes:
-        raise ConfigError(f"{nodes} ports from {base_port} on do not fit between 1 and 65535")
+        raise ConfigError(f"{nodes} ports starting at {base_port} do not fit between 1 and 65535")
     return {number: Address("127.0.0.1", base_port + number - 1) for number in range(1, nodes + 1)}
 
 

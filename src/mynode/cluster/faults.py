@@ -2,12 +2,12 @@
 
 | action   | does                                                                                      |
 |----------|-------------------------------------------------------------------------------------------|
-| `kill`   | ends the process at once (SIGKILL); it stays away until `restart` or `heal`               |
+| `kill`   | ends the process at once (SIGKILL); it stays down until `restart` or `heal`               |
 | `pause`  | stops the process without ending it (SIGSTOP), until `resume`, `restart` or `heal`        |
 | `restart`| starts a killed node; stops a running one cleanly and starts it again                     |
 | `cut`    | loses all messages between the first node and the others                                  |
 | `delay`  | delays them                                                                               |
-| `fill`   | lets each write to the disk fail                                                          |
+| `fill`   | makes each write to the disk fail                                                         |
 | `heal`   | repairs everything that is broken at these nodes; without nodes, everything               |
 
 The launcher reports each process to `Faults`, and asks it before it starts one again.
@@ -55,7 +55,7 @@ class Fault(Frozen):
     """A request to break or repair something.
 
     Attributes:
-        nodes: for `cut` and `delay`, the first node's links to the others are meant, or to all if it stands alone.
+        nodes: for `cut` and `delay`, the first node and its affected peers; all peers if none are listed.
         one_way: only messages from the first node are lost or late.
         delay_ms: for `delay`.
     """
@@ -86,9 +86,9 @@ class Faults:
 
     @contextmanager
     def running(self, node: NodeId, process: trio.Process | ForkedNode) -> Iterator[None]:
-        """This process runs the node during the block."""
+        """Register the node's process for the duration of the block."""
         self._processes[node] = process
-        if node in self.killed.value:  # meanwhile
+        if node in self.killed.value:  # killed while it was starting
             process.send_signal(signal.SIGKILL)
         try:
             yield
@@ -106,7 +106,7 @@ class Faults:
                 await self.broken[node].wait_value(partial(ne, faults))
 
     async def may_start(self, node: NodeId) -> None:
-        """Wait until the node is not meant to be dead."""
+        """If the node was killed on purpose, wait until it may restart."""
         await self.killed.wait_value(lambda killed: node not in killed)
 
     # --- for people --------------------------------------------------------------------------------------------------
@@ -152,20 +152,20 @@ class Faults:
             raise ConfigError(f"a delay is 1 to {MAX_DELAY_MS} ms, not {fault.delay_ms}")
 
     def _links(self, fault: Fault) -> list[tuple[NodeId, NodeId]]:
-        """The links that a fault means, as senders and receivers."""
+        """The links that a fault affects, as senders and receivers."""
         first, *others = fault.nodes
         there = [(first, other) for other in others or self.broken if other != first]
         return there if fault.one_way else [*there, *((receiver, sender) for sender, receiver in there)]
 
     def _signal(self, nodes: Sequence[NodeId], number: signal.Signals) -> frozenset[NodeId]:
-        """Send a signal to those of the nodes that run, and return them."""
+        """Send a signal to each of these nodes that is running, and return their ids."""
         running = frozenset(nodes) & self._processes.keys()
         for node in running:
             self._processes[node].send_signal(number)
         return running
 
     def _resume(self, nodes: Iterable[NodeId]) -> None:
-        """Start the killed ones among these nodes, and let the paused ones continue."""
+        """Restart these nodes if they were killed, and resume them if they are paused."""
         self.killed.value -= set(nodes)
         self.paused -= self._signal([*nodes], signal.SIGCONT)
 
@@ -179,7 +179,7 @@ class Faults:
                 faults.value = replace(faults.value, cut=faults.value.cut - nodes, delay_ms=delay_ms)
 
     def report(self) -> dict[str, object]:
-        """Everything that is broken: lists of nodes, and of senders with receivers and, if late, milliseconds."""
+        """All current faults: lists of nodes, and lists of links as sender, receiver and any delay in milliseconds."""
         links = [*permutations(self.broken, 2)]
         return {
             "killed": [[node] for node in sorted(self.killed.value)],

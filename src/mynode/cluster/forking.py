@@ -23,7 +23,7 @@ from mynode.cluster.node_process import collect_garbage_seldom
 
 
 class ForkedNode:
-    """Runs `command`, which begins with `python -m mynode`. It has what the launcher uses of a `trio.Process`."""
+    """Runs `command`, which begins with `python -m mynode`. A minimal stand-in for `trio.Process`."""
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
         its_input, self._input = os.pipe()
@@ -53,7 +53,7 @@ class ForkedNode:
             os.kill(self.pid, number)
 
     async def wait(self) -> int:
-        """Wait for its end. Returns its exit code, or minus the number of the signal that killed it."""
+        """Wait for it to exit. Returns its exit code, or minus the number of the signal that killed it."""
         await trio.to_thread.run_sync(os.waitid, os.P_PID, self.pid, os.WEXITED | os.WNOWAIT)
         return self._reap()
 

@@ -28,7 +28,7 @@ STOP_TIMEOUT_S = 15
 FIRST_RESTART_DELAY_S = 0.5
 MAX_RESTART_DELAY_S = 15.0
 STEADY_AFTER_S = 30
-"""Restart delays double up to the maximum. After a node has run for this long, they begin again at the first."""
+"""Restart delays double up to the maximum. They are reset once a node has run for this long."""
 _MAX_LINE_BYTES = 64 * 1024
 _NODE_KEYS = ("NODE_ID", "CLUSTER_ID", "LISTEN", "MEMBERS", "DATA_DIR", "CLUSTER_TOKEN_FILE")
 """Settings that the launcher writes for each node, so variables in its own environment must not override them."""
@@ -175,7 +175,7 @@ class Launcher:
     async def _stop_node_when_stopping(self, process: trio.Process | ForkedNode) -> None:
         await self._stopping.wait()
         process.send_signal(signal.SIGTERM)
-        process.send_signal(signal.SIGCONT)  # in case that it is paused
+        process.send_signal(signal.SIGCONT)  # in case it is paused
         await trio.sleep(STOP_TIMEOUT_S)
         process.send_signal(signal.SIGKILL)
 

@@ -57,7 +57,7 @@ def _row(member: MemberStatus) -> list[str]:
 
 
 def add_member(target: str, node: str, token_file: Path, *, timeout_s: float) -> int:
-    """Add a node, given as `6=host:port`, and wait until it votes. Returns the exit code."""
+    """Add a node, given as `6=host:port`, and wait until it is a voter. Returns the exit code."""
     number, equals, where = node.partition("=")
     if not (equals and number.isascii() and number.isdigit()):
         raise ConfigError(f'"{node}" does not name a node', hint="Write ID=HOST:PORT, for example 6=127.0.0.1:9606.")
@@ -132,7 +132,7 @@ async def _remove(cluster: Target, token: ClusterToken | None, node_id: NodeId) 
 
 
 async def _change(cluster: Target, token: ClusterToken | None, change: MembershipChange) -> None:
-    """Ask the leader until the change is done. If an answer was lost, the list of members shows whether it is."""
+    """Ask the leader until the change is done. If an answer was lost, the list of members shows the result."""
     while True:
         try:
             await ask_leader(cluster, lambda leader: ask_change(leader, change, token, cluster.access))

@@ -1,4 +1,4 @@
-"""Commands of operators to a running cluster: finds the leader and sends it the request."""
+"""Operator commands for a running cluster: finds the leader and sends it the request."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ async def ask_leader(cluster: Target, ask: Callable[[Address], Awaitable[T]]) ->
 
 
 async def find_leader(cluster: Target) -> Address:
-    """Ask all nodes for the leader; returns that of the newest term, which need not be among the target's addresses.
+    """Ask all nodes, and return the leader of the newest term. It need not be among the target's addresses.
 
     Raises:
         ConnectionFailedError: no node can be reached.

@@ -1,4 +1,4 @@
-"""Shows on standard error how far a long command has come."""
+"""Shows the progress of a long command on standard error."""
 
 from __future__ import annotations
 

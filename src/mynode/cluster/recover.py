@@ -1,4 +1,4 @@
-"""`mynode recover`: makes a new cluster from the newest surviving node of one that has lost its majority for good.
+"""`mynode recover`: after a majority is lost for good, creates a new cluster from the most up-to-date survivor.
 
 Every acknowledged write is in the raft logs of a majority. If only a minority is left, the newest of its logs usually
 has all of them, but this is not certain. For example, nodes 3, 4 and 5 of five are lost:
@@ -52,13 +52,13 @@ class _Survivor(Frozen):
 
 
 def recover(paths: Sequence[Path], lost: str, directory: Path) -> int:
-    """Make a cluster of one node in `directory` from the newest of the data directories `paths`, which do not change.
+    """Create a one-node cluster in `directory` from the newest of the data directories `paths`, which do not change.
 
     Args:
         lost: the ids of all other voters, separated by commas.
 
     Raises:
-        ConfigError: the directories are not those of one cluster, or `lost` is not a list of ids.
+        ConfigError: the directories belong to different clusters, or `lost` is not a list of ids.
         OperationRefusedError: the cluster may still continue, or a voter is neither given nor lost.
         DataDirectoryError: a directory cannot be used, or `directory` is not empty.
         CorruptionError: the files of the newest node are damaged.

@@ -1,7 +1,7 @@
 """`mynode status`: the status of every node, as a table or as JSON.
 
-The nodes answer by HTTP. So the command imports neither gRPC nor SQL, and is cheap enough for monitoring. It finds
-nodes that were not named through the others.
+The nodes answer by HTTP. So the command imports neither gRPC nor SQL, and is cheap enough for monitoring. It discovers
+further nodes through the nodes that it is given.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`mynode restore`: makes the data directories of a new cluster from backups."""
+"""`mynode restore`: creates the data directories of a new cluster from backups."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from mynode.values.datetime_texts import parse_timestamptz
 
 
 def restore(paths: Sequence[Path], directory: Path, nodes: int, at: str | None) -> int:
-    """Make data directories for a new cluster from a full backup and the incremental ones that continue it.
+    """Create data directories for a new cluster from a full backup and the incremental ones that continue it.
 
     Args:
         at: restore the state as of this time, written as for `AS OF SYSTEM TIME`.
@@ -55,7 +55,7 @@ def restore(paths: Sequence[Path], directory: Path, nodes: int, at: str | None) 
 
 
 def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Record]], version: Version) -> None:
-    """Make a directory for `mynode cluster` whose nodes begin with the successor of a state.
+    """Create a directory for `mynode cluster` whose nodes inherit these records; see `machine.succession`.
 
     Raises:
         ConfigError: the number of nodes is out of range.
@@ -85,7 +85,7 @@ def _time_ms(at: str) -> int:
 
 
 def _first_since(time_ms: int, titles: Sequence[Title]) -> int:
-    """How many backups lead to the first one that was made at this time or later. Its history goes back furthest."""
+    """The number of backups up to and including the first that was taken at or after this time."""
     for number, title in enumerate(titles, 1):
         if title.time_ms >= time_ms:
             return number
@@ -105,6 +105,6 @@ def _past(paths: Sequence[Path], time_ms: int) -> HistoricView:
     if then is None or then < max(watermark(view), horizon(view.tree)):
         raise ConfigError(
             f"{paths[-1]} does not go back to the time that --at names",
-            hint="A backup includes the past that the cluster kept for AS OF SYSTEM TIME.",
+            hint="A backup includes only the history that the cluster kept for AS OF SYSTEM TIME.",
         )
     return historic_view(view, then)

@@ -1,4 +1,4 @@
-"""The bank: a load for the cluster, and a check that nothing is lost.
+"""The bank: a workload for the cluster, and a check that nothing is lost.
 
 A few clients move money between ten accounts. Each transfer is a transaction. Another client adds up all accounts again
 and again. The total must be 10,000 at any moment, whatever happens to the nodes.
@@ -28,7 +28,7 @@ class Bank:
     """Runs the load until it is closed.
 
     Attributes:
-        wrong: what was found wrong, which must never happen; None while all is well.
+        wrong: a description of the inconsistency, if one is ever found; None while all is well.
     """
 
     def __init__(self) -> None:

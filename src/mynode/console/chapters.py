@@ -11,7 +11,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 
 CHAPTERS: Final = Path(__file__).parents[3] / "docs" / "architecture"
-"""Only a copy of the repository has them, not a wheel or an image."""
+"""They exist only in a checkout of the repository, not in a wheel or an image."""
 
 _PAGE: Final = """<!doctype html>
 <html lang="en">

@@ -5,7 +5,7 @@
 | `session` | the `page` and `addresses` for `POST /api/sql`, and whether the cluster is `breakable`              |
 | `node`    | a node's `address`, and an `error`, or its `status`, `sent`, `totals` and `lease` (`rpc.watch`)     |
 | `faults`  | everything that is broken, see `cluster.faults.Faults.report`                                       |
-| `bank`    | how the bank does, see `console.bank`                                                               |
+| `bank`    | the state of the bank, see `console.bank`                                                           |
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ Emit: TypeAlias = Callable[[str, object], Awaitable[None]]
 """Sends an event: its name and data."""
 
 SILENCE_S: Final = 2.5
-"""A node that reports nothing for this long does not work, as far as the page is concerned."""
+"""The page shows a node as down after it has been silent for this long."""
 RETRY_S: Final = 0.5
 MAX_NODES: Final = 32
 
@@ -105,7 +105,7 @@ def _shown(report: NodeReport) -> dict[str, object]:
 
 
 async def tell_changes(name: str, state: Callable[[], object], emit: Emit) -> None:
-    """Tell this state now and, within 0.2 s, whenever it has changed."""
+    """Send this state now, and within 0.2 s of each change."""
     told: object = None
     while True:
         now = state()

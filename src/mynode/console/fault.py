@@ -44,5 +44,4 @@ _WORDS: Final = {
 
 
 def _in_words(broken: Mapping[str, Sequence[Sequence[int]]]) -> list[str]:
-    """A line for everything that is broken."""
     return [_WORDS[kind].format(*each) for kind in _WORDS for each in broken[kind]] or ["nothing is broken"]

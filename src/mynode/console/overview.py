@@ -48,7 +48,7 @@ async def overview(nodes: Mapping[NodeId, str]) -> dict[str, list[Row]]:
             async with connect(target, timeout=TIMEOUT_S) as client, client.session(node=0) as session:
                 await add("sessions", _SESSIONS, node, session)
                 await add("statements", _STATEMENTS, node, session)
-                if "tables" not in found:  # All nodes have the same, so the fastest one is asked.
+                if "tables" not in found:  # All nodes have the same tables, so only the fastest is asked.
                     await add("tables", _TABLES, node, session)
         except MyNodeError as error:
             found["errors"].append((node, error.message))

@@ -199,7 +199,7 @@ class Console:
 
 
 async def _show_page(request: Request) -> Response:
-    # No other website may show the page in a frame, where it could lead the user's clicks.
+    # Prevent clickjacking: no other website may show the page in a frame.
     policy = "frame-ancestors 'none'; default-src 'self'; style-src 'self' 'unsafe-inline'"
     page = FileResponse(STATIC / "index.html", headers={"Content-Security-Policy": policy})
     if key := request.query_params.get("key"):
@@ -242,7 +242,7 @@ async def serve_local_console(plan: ClusterPlan, address: Address, faults: Fault
 
 
 def run_console(target: str, port: int) -> None:
-    """`mynode console`: serve a console until Ctrl-C. Who uses it acts as the user in `target`, so it needs a key."""
+    """`mynode console`: serve a console until Ctrl-C. Visitors act as the user in `target`, so it needs a key."""
     address, key = Address("127.0.0.1", port), token_urlsafe(16)
     check_addresses_free([address])
     sys.stdout.write(f"Open http://{address}/?key={key} in a browser on this machine. Ctrl-C ends the console.\n")

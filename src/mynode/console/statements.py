@@ -76,7 +76,6 @@ class SqlBox:
 
 
 def _shown(result: Result) -> dict[str, object]:
-    """A result for the page, with values as text."""
     return {
         "tag": result.tag,
         "columns": [asdict(column) for column in result.columns],

@@ -32,7 +32,7 @@ def connect(
             this process with its data in DIR.
         timeout: seconds for a statement, including all attempts.
         autocommit: see `Connection.autocommit`.
-        database: the one whose tables statements use.
+        database: the database for all statements.
 
     Raises:
         OperationalError: no node can be reached, or DIR cannot be used.

@@ -52,9 +52,9 @@ class Cursor:
     def executemany(self, operation: str, seq_of_parameters: Iterable[Sequence[object]]) -> Cursor:
         """Run an INSERT, UPDATE or DELETE for each item of the sequence, in order, up to the first that fails.
 
-        This equals one call of `execute` per item, but takes only a few round trips. With autocommit, the changes made
-        for the items before a failure stay. `rowcount` is the total, and the rows of RETURNING can be fetched. An error
-        names the item that caused it, counted from 1.
+        This is equivalent to one call of `execute` per item, but takes only a few round trips. With autocommit, the
+        changes made for the items before a failure stay. `rowcount` is the total, and the rows of RETURNING can be
+        fetched. An error names the item that caused it, counted from 1.
         """
         self._forget()
         result = self.connection.run_many(operation, seq_of_parameters)

@@ -71,7 +71,9 @@ class DataError(DatabaseError):
 
 
 class OperationalError(DatabaseError):
-    """A problem outside the program: no node, no quorum, a timeout. With `sqlstate` 40003 it may have been executed."""
+    """A problem outside the program: no node, no quorum, a timeout. With `sqlstate` 40003, a write may have been
+    executed.
+    """
 
 
 class IntegrityError(DatabaseError):

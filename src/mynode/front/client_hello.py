@@ -1,6 +1,7 @@
 """Reads the protocols that a TLS client offers, from its first message, before anything is decrypted.
 
-That message, the ClientHello, has this form (RFC 8446, section 4.1.2). A number is the length of a field's length.
+That message, the ClientHello, has this form (RFC 8446, section 4.1.2). "2 + …" is a 2-byte length followed by that many
+bytes.
 
 | field           | bytes    |                                                  |
 |-----------------|----------|--------------------------------------------------|
@@ -27,7 +28,7 @@ _ALPN: Final = 16
 def offered_protocols(data: bytes) -> tuple[str, ...] | None:
     """The protocols that the client offers; None if `data` does not contain the whole record yet.
 
-    If the message is invalid, there are none. The client then learns from OpenSSL what is wrong.
+    If the message is invalid, the result is empty. The client then learns from OpenSSL what is wrong.
     """
     if len(data) < 5 or len(data) < 5 + int.from_bytes(data[3:5], "big"):
         return None

@@ -71,19 +71,19 @@ class NodeCollector(Collector):
 
     def _of_measures(self) -> Iterator[Metric]:
         measures = self._measures
-        yield _histograms("statement_seconds", "Time of statements, by kind.", measures.statements, "kind")
+        yield _histograms("statement_seconds", "Duration of statements, by kind.", measures.statements, "kind")
         errors = CounterMetricFamily("mynode_statement_errors", "Failed statements.", labels=["kind", "sqlstate"])
         for labels, count in measures.errors.items():
             errors.add_metric(labels, count)
         yield errors
-        yield _histograms("commit_seconds", "From a proposal until it was applied here.", {"": measures.commits})
-        yield _histograms("log_sync_seconds", "Writing entries to the raft log, with fsync.", {"": measures.syncs})
+        yield _histograms("commit_seconds", "Time from proposing an entry to applying it here.", {"": measures.commits})
+        yield _histograms("log_sync_seconds", "Time to write and sync raft log entries.", {"": measures.syncs})
         yield CounterMetricFamily("mynode_wakes", "How often the event loop waited.", value=measures.wakes)
         gauges = measures.gauges
         changes, pages = gauges["leader_changes", ""](), gauges["page_file_bytes", ""]()
         yield CounterMetricFamily("mynode_leader_changes", "How often a leader was elected.", value=changes)
-        yield GaugeMetricFamily("mynode_page_file_bytes", "Size of the file with the data.", pages)
-        queues = GaugeMetricFamily("mynode_queue_length", "Messages that wait for an actor.", labels=["actor"])
+        yield GaugeMetricFamily("mynode_page_file_bytes", "Size of the data file.", pages)
+        queues = GaugeMetricFamily("mynode_queue_length", "Messages waiting in an actor's inbox.", labels=["actor"])
         for (name, label), measure in gauges.items():
             if name == "queue_length":
                 queues.add_metric([label], measure())

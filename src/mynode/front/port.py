@@ -61,7 +61,7 @@ _REFUSALS: Final[Mapping[str | None, bytes]] = {
     GRPC: goodbye(_ONLY_ENCRYPTED),
     HTTP: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n%s\n" % _ONLY_ENCRYPTED,
 }
-"""The replies to unencrypted clients when TLS is required. PostgreSQL's clients may still ask for it."""
+"""The replies to unencrypted clients when TLS is required. PostgreSQL's clients may still ask for TLS."""
 
 
 async def serve(
@@ -129,7 +129,7 @@ async def serve(
 class _Port:
     """The servers of all protocols, and the connections whose protocol is not known yet.
 
-    Invariant: `_unknown` holds the connections without a known protocol, and those of HTTP, the oldest first. Apart
+    Invariant: `_unknown` holds the connections without a known protocol, and HTTP connections, the oldest first. Apart
     from closing ones, there are at most `MAX_UNKNOWN_CONNECTIONS`.
     """
 
@@ -165,7 +165,8 @@ class _Port:
                         return
                     context = self._certificates.for_server()
                 elif not self._allows_plain and protocol in _REFUSALS:
-                    await stream.receive_some()  # Closing with unread bytes would reset the connection, reason and all.
+                    # Closing with unread bytes would reset the connection and lose the refusal.
+                    await stream.receive_some()
                     await stream.send_all(_REFUSALS[protocol])
                     return
                 if protocol == GRPC:

@@ -1,1 +1,1 @@
-"""A look at the files of nodes that are not running: `mynode check` proves them sound, `mynode dump` shows them."""
+"""Inspects the files of stopped nodes: `mynode check` verifies them, and `mynode dump` shows them."""

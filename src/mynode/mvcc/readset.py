@@ -99,7 +99,7 @@ _COMPARED_BYTES: Final = 64
 
 
 def _size_of(ranges: list[KeyRange]) -> int:
-    """Upper bound of the encoded size."""
+    """An upper bound of the encoded size."""
     return sum(len(low) + len(high or b"") + _ITEM_OVERHEAD_BYTES for low, high in ranges)
 
 

@@ -1,4 +1,4 @@
-"""Faults on purpose at one node: links to other nodes that lose or delay messages, and a full disk.
+"""Deliberate faults at one node: links to other nodes that lose or delay messages, and a full disk.
 
 Only the process that has started a node can break it. It writes lines to the node's standard input (`--follow-stdin`).
 Each line says everything that is broken from now on:
@@ -55,7 +55,7 @@ class NodeFaults:
 
 
 class Breaker:
-    """Makes the faults of this process happen.
+    """Injects faults into this process.
 
     A full disk is imitated by the system's limit for the size of files, so every write fails as it would on a full
     disk, whichever part of the node makes it.
@@ -66,7 +66,7 @@ class Breaker:
         self._usual_file_bytes = resource.getrlimit(resource.RLIMIT_FSIZE)
 
     def set(self, faults: NodeFaults) -> None:
-        """From now on, exactly these things are broken."""
+        """Replace the current faults."""
         self.faults = faults
         usual, most = self._usual_file_bytes
         resource.setrlimit(resource.RLIMIT_FSIZE, (0 if faults.disk_is_full else usual, most))

@@ -442,7 +442,7 @@ class Node:
         """See `PeerPort.greet`.
 
         If the sender knows this node with another data directory, this node stops. If it has a configuration already,
-        it believes that only from members.
+        it believes only members.
         """
         if address is not None:
             self._links.greet(sender, address)

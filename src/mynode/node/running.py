@@ -199,6 +199,6 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
 
 
 def _divide_memory(max_bytes: int) -> int:
-    """Set the limit for decoded rows, and return that for the page cache."""
+    """Set the limit for decoded rows, and return the limit for the page cache."""
     ROW_DECODER.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 8)
     return min(PAGE_CACHE_BYTES, max_bytes // 4)

@@ -1,4 +1,4 @@
-"""What a node uses of its environment besides its files, and the periods of its Raft."""
+"""A node's environment (clocks, threads, memory), and its Raft timing."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Timing(Frozen):
 
 @dataclass(frozen=True, slots=True)
 class Surroundings:
-    """What a node uses of its environment, besides its files. Tests and the simulation replace it.
+    """A node's environment, apart from its files. Tests and the simulation replace it.
 
     `monotonic` returns seconds and also runs while the process is stopped or the machine is suspended; leases need
     that.

@@ -1,7 +1,7 @@
 """Sends the traces of statements (`session.tracing`) to an OpenTelemetry collector, by OTLP/HTTP in JSON.
 
-Each statement is a span. Each step is a child span on its node, from that node's step before. If the statement has a
-comment `/*traceparent='00-…'*/`, as sqlcommenter writes it, it becomes a part of that trace.
+Each statement is a span. Each step is a child span on its node, starting at that node's previous step. If the statement
+has a comment `/*traceparent='00-…'*/`, as sqlcommenter writes it, it becomes a part of that trace.
 
 Statements never wait for the collector: if it is slow or down, their traces are dropped, with a warning.
 """

@@ -38,7 +38,7 @@ class CopyData(Frozen):
 
 
 def awaits_data(text: str) -> bool:
-    """Whether the last statement in `text` is a COPY FROM STDIN, so that its data follow."""
+    """Whether the last statement in `text` is a COPY FROM STDIN, so that its data follows."""
     if "copy" not in text.lower():
         return False
     statements = split_statements(text)
@@ -132,12 +132,12 @@ class Incoming:
         return incoming
 
     async def take(self, data: bytes) -> None:
-        """Insert the rows that these data complete. After an error, the own transaction is rolled back."""
+        """Insert the rows that this data completes. An error rolls back the transaction, if the COPY began it."""
         self._reader.feed(data)
         await self._insert_rows()
 
     async def end(self) -> int:
-        """All data have arrived: commit. Returns the number of rows."""
+        """All data has arrived: commit. Returns the number of rows."""
         self._reader.end()
         await self._insert_rows()
         if self._is_own_transaction:

@@ -69,12 +69,12 @@ _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
 
 class _Table(Frozen):
     name: str
-    """As SQL needs it."""
+    """Quoted for SQL."""
     columns: list[str]
     """The columns that are not generated."""
     create: str
     after: list[str]
-    """Statements for the time when all tables have their rows."""
+    """Statements to run after all tables are filled."""
 
 
 class _Schema(Frozen):
@@ -112,7 +112,7 @@ async def _export(target: str, database: str, path: Path | None, kind: str) -> N
         if kind == "csv" and path is not None:
             await trio.Path(path).mkdir(parents=True)
             for table in schema.tables:
-                file_name = table.name.replace('"', "").replace("/", "%2F")  # A name must not lead elsewhere.
+                file_name = table.name.replace('"', "").replace("/", "%2F")  # A name must not escape the directory.
                 with (path / f"{file_name}.csv").open("xb") as file:
                     await _write_csv(client, table, schema.version, file, progress)
         else:
@@ -249,7 +249,7 @@ def _literal(text: str) -> str:
 
 
 def _in_order(views: dict[str, str]) -> list[str]:
-    """CREATE VIEW for each view, after all those whose names occur in its query."""
+    """CREATE VIEW for each view, after the views whose names occur in its query."""
     created: list[str] = []
     seen: set[str] = set()
 

@@ -65,7 +65,7 @@ class Printer:
         self._errors.print(Text(error_text(error, sql), style="red"), soft_wrap=True)
 
     def data(self, data: bytes) -> None:
-        """Write the data of a COPY as they are."""
+        """Write COPY data unchanged."""
         self._output.write(data.decode())
         self._output.flush()
 

@@ -61,7 +61,7 @@ class ScriptCutter:
         self.unfinished = ""
         self._line = ""
         self._copy = ""
-        """The COPY whose data are being read."""
+        """The COPY whose data is being read."""
 
     def feed(self, text: str) -> Iterator[str | CopyData]:
         """Add text, and yield the pieces that it completes."""

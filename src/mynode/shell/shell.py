@@ -55,7 +55,7 @@ class Shell:
         self._is_cancelling = False
         self._has_contact = False
         self._incoming: Incoming | None = None
-        """The COPY FROM whose data follow."""
+        """The COPY FROM whose data follows."""
 
     def cancel(self) -> bool:
         """Cancel the running statement. The second call no longer waits for the node's answer.
@@ -88,7 +88,7 @@ class Shell:
         return went_well
 
     async def _take_data(self, data: CopyData) -> bool:
-        """Take data for the COPY FROM that ran last. If that has failed, they are ignored."""
+        """Take data for the last COPY FROM. If that statement failed, the data is ignored."""
         incoming = self._incoming
         if incoming is None:
             return True
@@ -157,12 +157,12 @@ class Shell:
             return True
         if self._is_cancelling:
             return self.failed(
-                OutcomeUnknownError("the node did not confirm the cancellation: it may have been executed")
+                OutcomeUnknownError("the node did not confirm the cancellation: the statement may have been executed")
             )
         return self.failed(QueryCanceledError("canceling statement due to user request"))
 
     def failed(self, error: MyNodeError, sql: str = "") -> bool:
-        """Print the error of a statement or command. Returns False, as the result of the caller."""
+        """Print the error of a statement or command. Returns False, for the caller to pass on."""
         self.failure = error
         self.printer.error(error, sql)
         return False
@@ -205,7 +205,7 @@ class Shell:
             raise ConnectionFailedError(
                 f"no node answers at {', '.join(report.address for report in reports)}",
                 detail=str(reports[0].error),
-                hint="Is the cluster running? If it has certificates, give the CA's with --ca.",
+                hint="Is the cluster running? If it uses TLS, pass the CA's certificate with --ca.",
             )
         self._has_contact = True
         return answering

@@ -104,7 +104,7 @@ def plain_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
 
 
 class _Drawing:
-    """Draws the lines of one table. `widths` are those of its columns, in terminal cells."""
+    """Draws the lines of one table. `widths` are the column widths, in terminal cells."""
 
     def __init__(self, console: Console, widths: list[int], to_right: list[bool]) -> None:
         self._console = console

@@ -135,7 +135,7 @@ def _make_durable_directory(path: Path) -> None:
 def claim(disk: Disk, node_id: NodeId, cluster_id: str, where: str) -> Identity:
     """Check that the directory belongs to this node, or make an empty directory belong to it.
 
-    `where` names the directory in errors, which are those of `DataDirectory.open`.
+    `where` names the directory in error messages. Raises the same errors as `DataDirectory.open`.
     """
     names = disk.list()
     segments = [name for name in names if segment_sequence(name) is not None]

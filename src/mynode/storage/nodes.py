@@ -43,7 +43,7 @@ _edit_numbers: Iterator[int] = count(1)
 
 
 def next_edit_number() -> int:
-    """A number for an edit, greater than all before. The edit may change nodes whose `owner` is this number."""
+    """A number for an edit, greater than all earlier ones. The edit may change nodes whose `owner` is this number."""
     return next(_edit_numbers)
 
 
@@ -205,7 +205,7 @@ class Inner:
 Node: TypeAlias = Leaf | Inner
 
 Replaced: TypeAlias = Location | Node | LongValue
-"""Something that a newer tree no longer reaches: its location, or itself if a running checkpoint may still write it."""
+"""What a newer tree no longer reaches: a location, or the object itself if a running checkpoint may still write it."""
 
 
 def absorb(left: Node, separator: bytes, right: Node) -> None:

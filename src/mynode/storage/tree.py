@@ -42,11 +42,12 @@ from mynode.storage.nodes import (
 )
 
 FAN_OUT: Final = 64
-"""Most keys in a leaf, and most children of an inner node."""
+"""The maximum number of keys in a leaf, or children of an inner node."""
 MIN_FILL: Final = FAN_OUT // 4
-"""Fewest keys or children of a node, except the root. With a minimum of a quarter, a split can leave the left node
-three quarters full. That suits keys that arrive in ascending order, which would otherwise leave all nodes half
-empty."""
+"""The minimum number of keys or children of a node, except the root. With a minimum of a quarter, a split can leave the
+left node three quarters full. That suits keys that arrive in ascending order, which would otherwise leave all nodes
+half empty.
+"""
 MERGE_FILL: Final = FAN_OUT * 3 // 4
 """Two neighbours that together hold at most this much are merged. The merged node has some room left, so that the next
 put does not split it again."""
@@ -118,13 +119,12 @@ class TreeReader:
         """About how many records, tombstones included, have low <= key < high.
 
         Reads one node of each level for each end of the range, and assumes that all children of a node hold equally
-        many records. For example, the second of four children, of which a quarter is below `key`, gives 1/4 + 1/4 *
-        1/4.
+        many records. For example, if `key` is a quarter of the way into the second of four children, the share of
+        records below it is 1/4 + 1/4 * 1/4.
         """
         return max(0.0, self._share_below(high) - self._share_below(low)) * self.count
 
     def _share_below(self, key: bytes) -> float:
-        """About which fraction of all records has a lower key."""
         node, share, width = self.root, 0.0, 1.0
         while isinstance(node, Inner):
             slot = bisect_right(node.separators, key)
@@ -143,7 +143,7 @@ class TreeReader:
             versions          1  4  2     9  3  3     5  7  6
 
         Has anything in b <= key < h changed since version 8? The middle leaf lies inside the range, so its mark
-        answers: yes, version 9 has. Since version 9? No: no mark is greater. Has anything in g <= key < h changed since
+        answers: yes, at version 9. Since version 9? No: no mark is greater. Has anything in g <= key < h changed since
         version 6? The mark 7 may belong to a key outside of the range, so the last leaf is read. There, g has version
         5: no.
         """
@@ -170,8 +170,8 @@ class Tree(TreeReader):
     """One immutable version of the map; O(1) to hold, safe to share.
 
     Attributes:
-        edit_number: of the edit that made this tree.
-        base_edit_number: of the edit that made the tree which this edit began with.
+        edit_number: the number of the edit that created this tree.
+        base_edit_number: the `edit_number` of the base tree, from which that edit started.
         epoch: the epoch in which the edit began. Pages that this tree may reach are kept while somebody holds the tree.
         replaced: what the base tree may have in the page file and this tree no longer reaches.
 
@@ -215,7 +215,7 @@ class Tree(TreeReader):
     def scan_leaves(
         self, low: bytes, high: bytes | None, *, reverse: bool = False
     ) -> Iterator[tuple[list[bytes], list[Record]]]:
-        """As `scan`, but a leaf at a time: parallel lists, never empty, in descending order if `reverse`.
+        """Like `scan`, but a leaf at a time: parallel lists, never empty, in descending order if `reverse`.
 
         A leaf with long values comes in parts, so that at most about `MAX_PART_BYTES` of them are in memory. The lists
         may belong to the tree, so the caller must not change them.
@@ -300,8 +300,8 @@ class TreeEditor(TreeReader):
     """A batch of edits that becomes the next tree. Queries see the edits made so far.
 
     Invariants: a node whose `owner` is this editor's number is reachable from this editor's root only. Every other node
-    may be part of a committed tree and is never changed. The newest marks are exact after every call. Whatever of the
-    base tree is no longer reachable is in `_replaced`, unless no checkpoint has written it or ever will.
+    may be part of a committed tree and is never changed. The newest marks are exact after every call. Every part of the
+    base tree that is no longer reachable is in `_replaced`, unless no checkpoint has written it or ever will.
     """
 
     __slots__ = ("_base", "_dirty_since", "_epoch", "_owner", "_replaced")
@@ -315,7 +315,9 @@ class TreeEditor(TreeReader):
         self._replaced: list[Replaced] = []
 
     def commit(self) -> Tree:
-        """Freeze the edits into a tree. The editor can be used further: it copies again what it touches next."""
+        """Freeze the edits into a tree. The editor stays usable: it makes new copies of the nodes that it touches
+        next.
+        """
         tree = Tree(
             self.root,
             self.count,
@@ -385,14 +387,13 @@ class TreeEditor(TreeReader):
         return True
 
     def _copy(self, node: Node) -> Node:
-        """A copy that this editor may change, to be put in the place of `node`."""
+        """A copy of `node` that this editor may change."""
         if node.location is not None or node.owner < self._dirty_since:
             self._drop(node)
         return node.copy(self._owner)
 
     def _drop(self, item: Node | LongValue) -> None:
-        """The next tree does not reach `item`: note that if `item` is in the page file, or may be written there
-        soon."""
+        """Record that the next tree does not reach `item`, if it is in the page file or may be written there soon."""
         if item.location is not None:
             self._replaced.append(item.location)
         elif item.owner < self._dirty_since:
@@ -434,7 +435,7 @@ class TreeEditor(TreeReader):
             separators          [ k ]                         [ c      k ]
             leaves      [ a b c d e ] [ k l ]         [ a b ] [ c d e ] [ k l ]
 
-        After `put(e)`, which added the last key, the leaf is split behind the third key instead: [ a b c ] [ d e ]. If
+        After `put(e)`, which added the last key, the leaf is split after the third key instead: [ a b c ] [ d e ]. If
         the next keys ascend, they go into the right leaf, and the left one stays three quarters full. When the root is
         split, a new root gets both halves, and the tree is one level deeper.
         """

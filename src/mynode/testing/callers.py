@@ -1,4 +1,4 @@
-"""Programs that use sessions during the simulated faults, and a check that the client reported every outcome rightly.
+"""Programs that use sessions during the simulated faults, and a check that the client reported every outcome correctly.
 
 | the client reported a change as           | then at the end the data has                           |
 |-------------------------------------------|--------------------------------------------------------|

@@ -59,7 +59,7 @@ class MemoryNetwork:
     Attributes:
         nodes: the running nodes.
         cut: pairs of sender and receiver whose messages are lost.
-        recorder: writes down what happens; None if nobody wants to know.
+        recorder: records the run; None for no recording.
     """
 
     nodes: dict[NodeId, Node] = field(default_factory=dict)
@@ -218,7 +218,7 @@ class _ClientStream(Frozen):
     lost: trio.Event
 
     async def send(self, requests: Sequence[SessionRequest]) -> None:
-        """Send requests. Some of those that are not statements get lost: they only save the node work."""
+        """Send requests. Cancel and close requests are sometimes dropped: they only save the node work."""
         await trio.sleep(LATENCY_S)
         cluster = self.transport.cluster
         if cluster.network.recorder is not None:
@@ -230,7 +230,7 @@ class _ClientStream(Frozen):
         cluster.hang_up_by_chance(self.transport.node_id)
 
     async def receive(self) -> Sequence[StatementReply | KnownMembers]:
-        """Wait for replies, and then for the time that they take to the client."""
+        """Wait for replies, and then for their network latency."""
         received: list[StatementReply | KnownMembers] = []
 
         async def take() -> None:
@@ -271,7 +271,7 @@ class _ClientTransport(Frozen):
         return await self._node().status()
 
     async def wait_for_delivery(self) -> None:
-        """Wait for as long as a reply takes to the client. While the node is muted, it does not arrive."""
+        """Wait for the network latency of a reply, and for as long as the node is muted."""
         await trio.sleep(LATENCY_S)
         await self.cluster.network.wait_while_paused(self.node_id)
         while True:
@@ -541,7 +541,7 @@ class SqlClient:
         timeout_s: float = 10.0,
         is_retry: bool = True,
     ) -> list[Row]:
-        """Send a statement with the last sequence number again, as a client does that got no reply."""
+        """Send a statement with the last sequence number again, like a client that got no reply."""
         self.connection.submit(
             [
                 StatementRequest(

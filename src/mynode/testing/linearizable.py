@@ -1,11 +1,12 @@
 """Checks whether the history of a register is linearizable.
 
-It is if the operations, put in some order, explain every result, and if that order agrees with real time: an operation
-that returned before another was called comes first. For example, once a write of 1 has returned, a later read must not
-return the old 0; while the write still runs, a read may return either.
+A history is linearizable if the operations, put in some order, explain every result, and if that order agrees with real
+time: an operation that returned before another was called comes first. For example, once a write of 1 has returned, a
+later read must not return the old 0; while the write still runs, a read may return either.
 
-The search is Wing and Gong's (1993): try every operation that may come next, and go back from dead ends. As Lowe showed
-(2017), it gets fast by remembering the combinations of operations done and value that were already tried.
+The search is Wing and Gong's (1993): try every operation that may come next, and backtrack from dead ends. As Lowe
+showed (2017), it becomes fast if it remembers the pairs of completed operations and register value that were already
+tried.
 """
 
 from __future__ import annotations

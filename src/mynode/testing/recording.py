@@ -35,13 +35,13 @@ from mynode.session.api import KnownMembers, SessionRequest, StatementReply, Sta
 
 
 class Recorder:
-    """Writes down what happens. It changes nothing, so a seed gives the same run with a recorder and without.
+    """Records a run without affecting it: a seed gives the same run with or without a recorder.
 
     Args:
         now_s: the virtual time in seconds.
 
     Attributes:
-        is_on: whether it writes. A lesson begins once everything is prepared.
+        is_on: whether it is recording. A lesson begins once everything is prepared.
     """
 
     def __init__(self, now_s: Callable[[], float], *, is_on: bool = True) -> None:
@@ -70,7 +70,7 @@ class Recorder:
         self._write({"step": title, "text": text}, began_s)
 
     def say(self, text: str) -> None:
-        """Something happens that people should know."""
+        """Record a note for the viewer."""
         self._write({"say": text})
 
     def state(self, node: NodeId, status: RaftStatus | None) -> None:
@@ -119,7 +119,7 @@ def _ms(seconds: float) -> float:
 
 
 def in_words(message: PeerMessage) -> str:
-    """What a message says, in a few words; empty if its class says it all."""
+    """What a message says, in a few words; empty if its type is enough."""
     match message:
         case AppendRequest(entries=entries) if entries:
             first, last = entries[0].index, entries[-1].index

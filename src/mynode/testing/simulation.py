@@ -280,7 +280,7 @@ def _reader(client: SqlClient) -> Callable[[int], Awaitable[int]]:
 
 
 async def _read(client: SqlClient, sql: str, *parameters: int) -> list[Row]:
-    """Run a query, again until it succeeds: just after the repair, a node may not yet know who leads, for example."""
+    """Repeat a query until it succeeds: just after the repair, a node may not yet know who leads, for example."""
     while True:
         try:
             return await client.execute(sql, *parameters)

@@ -1,6 +1,6 @@
 """Checks histories of single registers, accounts, sets, numbered tickets and doctors on call.
 
-Those of transactions on lists and registers are in `dependencies`.
+The checkers for transactions on lists and registers are in `dependencies`.
 """
 
 from __future__ import annotations
@@ -52,8 +52,8 @@ def _step(operation: Operation) -> Step:
 def _smallest(operations: list[Operation]) -> list[Operation]:
     """Leave out what is not needed for the contradiction.
 
-    A read can always be left out. A write can only together with all reads of its value, and if no swap needs it.
-    Otherwise the rest would be wrong for another reason.
+    A read can always be left out. A write can be left out only together with all reads of its value, and only if no
+    swap needs it. Otherwise the rest would be wrong for another reason.
     """
     steps = {each: _step(each) for each in operations}
     needed = operations
@@ -86,7 +86,7 @@ def check_bank(history: Iterable[Operation]) -> list[Anomaly]:
 
 
 def check_sets(history: Sequence[Operation]) -> list[Anomaly]:
-    """A read has every element whose insertion had returned before, once, and none whose insertion failed.
+    """A read contains each element that was inserted before it exactly once, and no element whose insertion failed.
 
     For example, `add [3 8]` returns; a later `read [3 []]` has lost 8. Values are `[set, element]` and
     `[set, [element …]]`.

@@ -107,7 +107,7 @@ class Clients:
             await trio.sleep(random.uniform(0, _ROUND_S))
 
     async def _run_any(self, process: int, workload: Workload, database: Database, random: Random) -> int:
-        """Run the workload's next operation. Returns the process that may run another one."""
+        """Run the workload's next operation. Returns the process number for the next operation."""
         operation = await self._run(process, workload, database, *workload.choose(random))
         return next(self._processes) if operation.outcome is Outcome.UNKNOWN else process
 

@@ -9,13 +9,13 @@ from typing import Final, NamedTuple
 from mynode.testing.linearizable import NEVER
 
 _COST: Final = {"rw": 1 << 40, "wr": 1 << 20, "ww": 1, "rt": 1}
-"""The fewer rw edges a cycle has, the worse is the anomaly; among equals, the shortest is the clearest."""
+"""The fewer rw edges a cycle has, the worse the anomaly; among equals, the shortest is the clearest."""
 _MAX_STARTS: Final = 50
-"""From how many nodes of a component the smallest cycle is searched."""
+"""The number of nodes per component from which the search for the smallest cycle starts."""
 
 
 class Edge(NamedTuple):
-    """An edge to `target`, with a kind of `dependencies` and its reason: a key, its version, and the next one."""
+    """An edge to `target`, with its kind (see `dependencies`) and its reason: a key and two consecutive versions."""
 
     target: int
     kind: str
@@ -23,7 +23,7 @@ class Edge(NamedTuple):
 
 
 class Graph:
-    """Nodes from 0 on, the first `size` of which are transactions; the others are moments."""
+    """Nodes are numbered from 0. The first `size` are transactions; the others are moments in time."""
 
     def __init__(self, size: int) -> None:
         self.size = size
@@ -34,9 +34,9 @@ class Graph:
         self.edges[source].append(edge)
 
     def add_real_time(self, times: Sequence[tuple[int, int]]) -> None:
-        """Connect each transaction with all that were called after it returned, by at most three edges for each.
+        """Connect each transaction with all that were called after it returned, using at most three edges each.
 
-        Between them stands a chain of moments, one for each return. For example, T1 and T2 end before T3 begins:
+        The edges pass through a chain of moments, one for each return. For example, T1 and T2 end before T3 begins:
 
             T1 -> moment 1 -> moment 2 -> T3, and T2 -> moment 2
         """
@@ -108,7 +108,7 @@ def _smallest_cycle(graph: Graph, component: set[int]) -> list[tuple[int, Edge]]
 
 
 def _cycle_from(graph: Graph, start: int, component: set[int]) -> tuple[int, list[tuple[int, Edge]]]:
-    """The cheapest way from `start` back to itself (Dijkstra), with its cost."""
+    """The cheapest path from `start` back to itself (Dijkstra), with its cost."""
     reached_by: dict[int, tuple[int, Edge]] = {}
     queue: list[tuple[int, int, int, int]] = []
 

@@ -1,4 +1,4 @@
-"""The clients' ways to the database: MyNode's own client here, and PostgreSQL's protocol in `postgres`.
+"""How clients reach the database: MyNode's own client here, and PostgreSQL's protocol in `postgres`.
 
 Both tell apart what certainly did not happen (`NotDone`) from what may have happened (`Unknown`). The checkers hold
 them to it. An error that no fault explains is a `Surprise`.
@@ -26,19 +26,19 @@ _EXPECTED: Final = ("08", "40", "53", "57")
 
 
 class NotDone(Exception):
-    """It certainly did not happen."""
+    """The operation certainly did not happen."""
 
 
 class Unknown(Exception):
-    """It may have happened."""
+    """The operation may have happened."""
 
 
 class Surprise(NotDone):
-    """It did not happen, for a reason that no fault explains."""
+    """The operation did not happen, for a reason that no fault explains."""
 
 
 class Database(ABC):
-    """A client that takes at most a certain time for each statement. Its methods raise `NotDone` and `Unknown`."""
+    """A client with a time limit for each statement. Its methods raise `NotDone` and `Unknown`."""
 
     name: str
 
@@ -65,7 +65,7 @@ def not_done(sqlstate: str, text: str) -> NotDone:
 
 
 class OwnDatabase(Database):
-    """MyNode's client, which repeats statements on other nodes until the time is over."""
+    """MyNode's client, which repeats statements on other nodes until time runs out."""
 
     def __init__(self, client: Client, timeout_s: float) -> None:
         self._client = client

@@ -2,7 +2,7 @@
 
 This is Elle's method (Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations", VLDB
 2020). Each value is written once, so a read tells which transaction wrote what it saw. The order of the versions is
-known, too: a list shows it, and a register's writer first reads what it replaces. From these follow the edges
+known, too: a list shows it, and a register's writer first reads what it replaces. This gives the edges:
 
 | edge | from              | to                                         |
 |------|-------------------|--------------------------------------------|
@@ -17,7 +17,7 @@ In a strictly serializable history, each edge leads to a later transaction. So a
 
     T1 --rt--> T2 because T2 began later, and T2 --rw--> T1 because T2 has not seen what T1 wrote: a stale read.
 
-A cycle is named as Adya does (1999): G0 has ww edges only; G1c also wr edges; G-single one rw edge; G2 several.
+Cycles are named as in Adya (1999): G0 has ww edges only; G1c also wr edges; G-single one rw edge; G2 several.
 """
 
 from __future__ import annotations
@@ -43,14 +43,14 @@ _WHY: Final = {
 
 @dataclass(slots=True)
 class _Facts:
-    """What the transactions tell about versions.
+    """What the transactions reveal about versions.
 
     Attributes:
-        writers: who wrote each version, also those that failed.
-        last: the versions that a transaction left behind; the others were overwritten by itself.
+        writers: the writer of each version, even if it failed.
+        last: the versions that their own transaction did not overwrite.
         readers: who read each version, apart from what a transaction had written itself.
-        next: the versions that follow directly on each.
-        anomalies: what needs no graph to be wrong.
+        next: the versions that directly follow each version.
+        anomalies: the anomalies that can be found without the graph.
     """
 
     writers: dict[Version, Operation] = field(default_factory=dict)
@@ -135,7 +135,7 @@ def _list_reads(operation: Operation, facts: _Facts) -> Iterator[tuple[int, tupl
         seen = _numbers(value)
         before = seen[: len(seen) - len(own[key])]
         if before + own[key] != seen or known.get(key, before) != before:
-            why = f"key {key} is read as {[*seen]}, against what the transaction did and read before"
+            why = f"key {key} is read as {[*seen]}, which contradicts what the transaction did and read before"
             facts.wrong("internal", operation, why=why)
         elif key not in known:
             known[key] = before
@@ -143,7 +143,7 @@ def _list_reads(operation: Operation, facts: _Facts) -> Iterator[tuple[int, tupl
 
 
 def _check_source(facts: _Facts, version: Version, reader: Operation, *, may_be_overwritten: bool = False) -> None:
-    """Note a read of something that was rolled back (G1a), left by nobody (G1b), or never written."""
+    """Note a read of a value that was rolled back (G1a), intermediate (G1b), or never written."""
     key, value = version
     writer = facts.writers.get(version)
     if writer is None:
@@ -151,7 +151,7 @@ def _check_source(facts: _Facts, version: Version, reader: Operation, *, may_be_
     elif writer.outcome is Outcome.FAILED:
         facts.wrong("G1a", writer, reader, why=f"{value} was read from key {key}, but its writer had failed")
     elif version not in facts.last and writer is not reader and not may_be_overwritten:
-        facts.wrong("G1b", writer, reader, why=f"{value} was read from key {key}, but its writer had gone on")
+        facts.wrong("G1b", writer, reader, why=f"{value} was read from key {key}, but its writer later overwrote it")
 
 
 def _judge(history: Sequence[Operation], facts: _Facts) -> list[Anomaly]:

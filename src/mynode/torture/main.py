@@ -34,13 +34,13 @@ from mynode.trio import connect
 NODES: Final = 5
 CLIENTS: Final = 10
 SPARE: Final = (6, 7, 8, 9)
-"""Nodes that join during the run. Each takes the place of one that leaves."""
+"""Nodes that join during the run. Each replaces a node that leaves."""
 _MAX_EXTRA_S: Final = 300
-"""How much longer than asked a run may take: a few seconds, unless the cluster does not work or the machine is busy."""
+"""How long a run may overrun. It needs only a few seconds, unless the cluster is broken or the machine is busy."""
 _SETTINGS: Final[Mapping[str, str | int]] = {
     "log_format": "logfmt",
     "max_memory": "15%",
-    # So small that checkpoints, log files and snapshots meet the faults.
+    # Small enough that faults hit checkpoints, new log segments and snapshots.
     "checkpoint_entries": 500,
     "log_segment_bytes": 65_536,
 }
@@ -70,7 +70,7 @@ def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] =
 
     Args:
         seed: decides which faults and operations come in which order. How fast the processes are is up to the machine.
-        out: a directory for the page, the histories as EDN and the nodes' logs. The nodes' data are kept there if
+        out: a directory for the page, the histories as EDN and the nodes' logs. The nodes' data is kept there if
             anything is wrong.
         faults: names of the faults to inject; all if empty.
         namespaces: see `open_network`.
@@ -139,7 +139,7 @@ class _Torture:
         return self._run
 
     def _command(self, plan: ClusterPlan, node: NodeId) -> list[str]:
-        """The command line of a node, whose clock its file sets."""
+        """The command line of a node, with a clock that is controlled by a file."""
         command = [*self._network.namespaces.get(node, ()), *node_command(plan, node)]
         if not self._clocks:
             return command

@@ -102,7 +102,7 @@ class Nemesis:
         self.disturbances: list[Disturbance] = []
 
     async def run(self, names: Sequence[str], seconds: float) -> None:
-        """Inject these faults again and again, until the time is over and the cluster has recovered."""
+        """Inject these faults again and again, until time runs out and the cluster has recovered."""
         end = trio.current_time() + seconds
         leader = await self.leader()
         while True:
@@ -150,7 +150,7 @@ class Nemesis:
             self._clocks[nodes[0]].write_text(f"{self._random.choice((-3600, -5, 5, 3600)):+d}")
         elif self._network.namespaces:
             self._network.drop([*permutations(nodes, 2)], _LOST_PERCENT)
-        else:  # packets are out of reach, so whole messages are lost
+        else:  # packets cannot be dropped here, so drop whole messages
             random = Random(self._random.random())
             while True:
                 self._cut([link for link in permutations(nodes, 2) if random.randrange(100) < _LOST_PERCENT])
@@ -173,7 +173,7 @@ class Nemesis:
                 clock.write_text("+0")
 
     async def _replace(self, leaving: NodeId) -> None:
-        """A new node joins, then this one leaves for good."""
+        """Add a new node, then remove `leaving` for good."""
         joining = self._spare.pop()
         self._faults.act(Fault(Action.RESTART, (joining,)))
         await self._change_members("add", f"{joining}={self._plan.members[joining]}")

@@ -29,7 +29,7 @@ class Network(Frozen):
     """Where the nodes are.
 
     Attributes:
-        namespaces: for each node, the words before a command that run it in the node's namespace; empty on loopback.
+        namespaces: for each node, the prefix that runs a command in the node's namespace; empty on loopback.
     """
 
     addresses: Mapping[NodeId, Address]

@@ -24,8 +24,8 @@ _HEADER: Final = struct.Struct("!ci")
 class PostgresDatabase(Database):
     """One connection, and a new one after each failure. One task uses it.
 
-    Chance decides whether it uses the simple or the extended protocol, whether it sends a transaction's statements all
-    at once, and whether it sets `statement_timeout` or just hangs up at its deadline.
+    It chooses at random whether it uses the simple or the extended protocol, whether it sends a transaction's
+    statements all at once, and whether it sets `statement_timeout` or just hangs up at its deadline.
     """
 
     def __init__(self, connect: Connect, timeout_s: float, random: Random) -> None:

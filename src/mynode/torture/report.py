@@ -1,4 +1,4 @@
-"""The report of a run: one HTML page without anything from other hosts."""
+"""The report of a run: one self-contained HTML page."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def is_write(operation: Operation) -> bool:
 def silences(run: Run) -> list[tuple[Disturbance, float]]:
     """For each fault, the longest time in seconds without an acknowledged write, until the next fault.
 
-    If all nodes were killed, it counts from their return.
+    If all nodes were killed, the time counts from their restart.
     """
     returns = sorted(
         operation.returned

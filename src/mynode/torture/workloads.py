@@ -22,11 +22,11 @@ from mynode.torture.dependencies import check_lists, check_registers
 from mynode.torture.history import Anomaly, MicroOperation, Operation, Value
 
 Plan: TypeAlias = tuple[str, Value]
-"""An operation's function and what it is asked."""
+"""An operation's function and its argument."""
 
 
 class Keys:
-    """Hands out a few keys at a time, so that clients meet, and each only so often, so that histories stay short."""
+    """Hands out a few keys at a time, so that clients collide. Keys are soon retired, so that histories stay short."""
 
     def __init__(self, *, uses: int, at_once: int = 3) -> None:
         self._uses_left = dict.fromkeys(range(at_once), uses)
@@ -76,7 +76,7 @@ class Workload(ABC):
 
 
 class _Transactions(Workload):
-    """Transactions of several steps, each of which is "r", or the subclass's way to write."""
+    """Transactions of several steps. Each step is a read ("r"), or the subclass's kind of write."""
 
     write: ClassVar[str]
     keys_read_at_once: ClassVar[int] = 10
@@ -124,7 +124,9 @@ class _Transactions(Workload):
 
 
 class Lists(_Transactions):
-    """Transactions append to lists and read them. Even lists are texts in one row; odd ones have a row per element."""
+    """Transactions append to lists and read them. Even-numbered lists are texts in one row; odd ones have a row per
+    element.
+    """
 
     name = "list-append"
     write = "append"

@@ -1,4 +1,4 @@
-"""Lessons: short plays by real nodes, for the console's page.
+"""Lessons: short scenarios played by real nodes, for the console's page.
 
 Each lesson runs the code of MyNode, in virtual time, and records it (`mynode.testing.recording`). Nothing is drawn by
 hand, and each lesson checks what it claims.
@@ -17,7 +17,7 @@ from mynode.console.lessons.stage import played
 
 
 class Lesson(Frozen):
-    """A title, what it is about in a sentence, and the function that returns its recording."""
+    """A title, a one-sentence summary, and the function that returns its recording."""
 
     title: str
     about: str
@@ -25,12 +25,14 @@ class Lesson(Frozen):
 
 
 LESSONS: Final[Mapping[str, Lesson]] = {
-    "election": Lesson("Five nodes elect a leader", "How equals agree on one of them.", by_hand.election),
+    "election": Lesson("Five nodes elect a leader", "How equal nodes agree on who leads.", by_hand.election),
     "replication": Lesson(
-        "A write reaches all nodes", "When a write counts, and who knows it when.", played(consensus.replication)
+        "A write reaches all nodes",
+        "When a write becomes final, and how each node finds out.",
+        played(consensus.replication),
     ),
     "lost-leader": Lesson(
-        "The leader is lost", "What happens after kill -9, and when it comes back.", played(consensus.lost_leader)
+        "The leader is lost", "What happens after kill -9, and when the node returns.", played(consensus.lost_leader)
     ),
     "split-vote": Lesson("A split vote", "Two candidates at once, and why that ends well.", by_hand.split_vote),
     "figure-8": Lesson(

@@ -44,7 +44,7 @@ class Puppets:
         self.recorder.links(pair for pair in permutations(NODES, 2) if self.away & {*pair})
 
     def happen(self, node: NodeId, *events: Event) -> None:
-        """Let something happen to a node. What it wants to write is on its disk at once."""
+        """Feed events to a node. Its writes become durable at once."""
         effects = self.cores[node].step(events)
         sends = [*effects.send]
         if effects.persist is not None:
@@ -56,7 +56,7 @@ class Puppets:
         self.recorder.state(node, self.cores[node].status())
 
     def deliver(self, order: Callable[[NodeId, NodeId], object] = lambda sender, to: 0) -> bool:
-        """Deliver what was sent, the lowest by `order` first. Returns whether there was anything."""
+        """Deliver the sent messages, sorted by `order`. Returns whether there were any."""
         sent, self._sent = sorted(self._sent, key=lambda each: str(order(each[0], each[1].to))), []
         began, self._now_s = self._now_s, self._now_s + 0.001
         for sender, send in sent:
@@ -74,7 +74,7 @@ class Puppets:
                 self.happen(node, Tick())
 
     def stand(self, *candidates: NodeId) -> None:
-        """Let time pass until exactly these nodes want to be elected. The others have forgotten the last leader."""
+        """Let time pass until exactly these nodes campaign. The others have forgotten the last leader."""
         self.wait([node for node in NODES if node not in {*candidates, *self.away}], ELECTION_TICKS)
         self._sent.clear()
         for node in candidates:
@@ -82,7 +82,7 @@ class Puppets:
                 self.happen(node, Tick())
 
     def give_up(self, leader: NodeId) -> None:
-        """Let time pass for a leader that reaches nobody, until it follows again."""
+        """Let time pass for a leader that reaches nobody, until it steps down."""
         self.wait([leader], 2 * ELECTION_TICKS)
         self._sent.clear()
 
@@ -102,7 +102,7 @@ class Puppets:
         return self.cores[node].status().role
 
     def last(self, node: NodeId) -> tuple[int, int]:
-        """The index of the node's last entry, and how far it knows the log to be committed."""
+        """The node's last index and commit index."""
         status = self.cores[node].status()
         return status.last_index, status.commit
 
@@ -228,5 +228,5 @@ def figure_8() -> str:
     )
     puppets.elect(5)
     puppets.settle()
-    invariant(puppets.last(5)[1] >= written, "another entry was committed in that place")
+    invariant(puppets.last(5)[1] >= written, "another entry was committed at that index")
     return puppets.recorder.text()

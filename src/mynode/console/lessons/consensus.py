@@ -22,7 +22,7 @@ async def prepare(stage: Stage) -> NodeId:
 
 
 async def replication(stage: Stage) -> None:
-    """The way of a write."""
+    """The path of a write."""
     leader = await prepare(stage)
     other = leader % 5 + 1
     before = stage.commit(leader)
@@ -117,7 +117,7 @@ async def snapshot(stage: Stage) -> None:
     await stage.until(lambda: not _gets_snapshot(stage, away))
     stage.step(
         "The log continues from there",
-        "The node replaces its old data by the snapshot, in one step that a crash cannot cut in half. Then it gets "
+        "The node replaces its old data with the snapshot, in one step that a crash cannot cut in half. Then it gets "
         "the newest entries, and is a full member again.",
     )
     await stage.until(lambda: stage.commit(away) == stage.commit(leader))
@@ -135,7 +135,7 @@ async def members(stage: Stage) -> None:
     old = leader % 5 + 1
     stage.step(
         "A new machine",
-        "Node 6 starts with an empty disk. It belongs to nobody yet, and waits.",
+        "Node 6 starts with an empty disk. It is not a member yet, so it waits.",
     )
     await stage.cluster.join(6)
     await trio.sleep(0.1)
@@ -150,7 +150,7 @@ async def members(stage: Stage) -> None:
     stage.step(
         "It votes",
         "It has caught up, so it becomes a voter. The list of members is itself an entry of the log. So all nodes "
-        "agree on who belongs to them, as they agree on data.",
+        "agree on who is a member, just as they agree on data.",
     )
     while True:
         try:

@@ -45,7 +45,7 @@ class Stage:
             self.cluster.network.look(node)
 
     async def until(self, is_so: Callable[[], bool]) -> None:
-        """Wait until something is so."""
+        """Wait until the condition holds."""
         while True:
             if is_so():
                 self._noticed_s = trio.current_time()
@@ -57,7 +57,7 @@ class Stage:
         return any(node.raft.status().role is role for node in self.cluster.nodes.values())
 
     def commit(self, node: NodeId) -> int:
-        """How far the node knows its log to be committed."""
+        """The node's commit index."""
         return self.cluster.nodes[node].raft.status().commit
 
     async def run(self, sql: str, *, at: NodeId | None = None) -> object:

@@ -121,7 +121,7 @@ async def retry(stage: Stage) -> None:
             stage.step(
                 "Written, but who knows?",
                 "The write is committed on all nodes. But the client has no answer, and cannot tell whether the node "
-                "died before the write or after it. To give up may lose the write; to repeat it may count twice.",
+                "died before the write or after it. Giving up may lose the write; repeating it may apply it twice.",
             )
             await trio.sleep(0.5)
             stage.step(

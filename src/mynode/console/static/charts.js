@@ -23,8 +23,8 @@ export class Chart {
     this.peak.textContent = `last minute, peak ${most.toFixed(most < 10 ? 1 : 0)}`;
     const digits = value < 10 ? 1 : 0;
     this.value.textContent = value === null ? "–" : `${value.toFixed(digits)} ${this.unit}`;
-    const points = this.values.map((each, place) => {
-      const x = WIDTH - ((this.values.length - 1 - place) * WIDTH) / (POINTS - 1);
+    const points = this.values.map((each, i) => {
+      const x = WIDTH - ((this.values.length - 1 - i) * WIDTH) / (POINTS - 1);
       return `${x.toFixed(1)},${(HEIGHT - 2 - ((each ?? 0) / most) * (HEIGHT - 4)).toFixed(1)}`;
     });
     this.line.setAttribute("points", points.join(" "));

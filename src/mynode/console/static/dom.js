@@ -15,11 +15,11 @@ export const html = (name, attributes = {}, ...children) =>
 export const svg = (name, attributes = {}, ...children) =>
   make(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
 
-// Replaces only those children of `root` that look different now, so that nobody clicks on a button that has just gone.
+// Replaces only those children of `root` that look different now, so that no button is replaced in the middle of a click.
 // What a handler does must therefore show in its element, for example in `value`. Focus and scrolling are kept.
 export function update(root, ...children) {
-  children.forEach((child, place) => {
-    const old = root.children[place];
+  children.forEach((child, i) => {
+    const old = root.children[i];
     if (!old) root.append(child);
     else if (old.tagName === "DIV" && old.cloneNode().isEqualNode(child.cloneNode())) update(old, ...child.children);
     else if (old.outerHTML !== child.outerHTML) {

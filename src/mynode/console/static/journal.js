@@ -1,4 +1,4 @@
-// Says in sentences what happens in the cluster: an election is over before the eye has found it.
+// Describes events in the cluster in sentences, because an election is too quick to watch.
 
 import { html } from "./dom.js";
 

@@ -2,7 +2,7 @@
 
 import { html, number } from "./dom.js";
 
-// How far an entry is on a node; "" if the node does not have it.
+// The state of an entry on a node; "" if the node does not have it.
 export function progress(status, index) {
   if (index > status.last_log_index) return "";
   if (index <= status.applied_index) return "applied";
@@ -29,11 +29,11 @@ export class Logs {
       this.rows = new Map(nodes.map((node) => [node.number, makeRow(`node ${node.number}`, this.length)]));
       this.root.replaceChildren(...[this.ruler, ...this.rows.values()].filter(Boolean).map((row) => row.element));
     }
-    this.ruler?.cells.forEach((cell, place) => (cell.textContent = end - this.length + 1 + place));
+    this.ruler?.cells.forEach((cell, i) => (cell.textContent = end - this.length + 1 + i));
     for (const { number: of, status, terms } of nodes) {
       const row = this.rows.get(of);
-      row.cells.forEach((cell, place) => {
-        const index = end - this.length + 1 + place;
+      row.cells.forEach((cell, i) => {
+        const index = end - this.length + 1 + i;
         const state = status ? progress(status, index) : "";
         const term = (state && terms?.[index - 1]) || "";
         if (cell.textContent !== String(term)) cell.textContent = term;

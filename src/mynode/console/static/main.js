@@ -1,4 +1,4 @@
-// The page of a running cluster: keeps what the server tells, and hands it to those who show it.
+// The page of a running cluster: stores the server's events and passes them to the views.
 
 import { listen } from "./api.js";
 import { Chart } from "./charts.js";
@@ -29,7 +29,7 @@ const journal = new Journal(find("journal"));
 const charts = [["Statements", "/s"], ["Latency", "ms"], ["Disk sync", "ms"]].map((each) => new Chart(find("charts"), ...each));
 find("kinds").append(...legend());
 
-// The members, as the leader of the newest term sees them; all that are known if nobody leads.
+// The members, as the leader of the newest term sees them; all known nodes if nobody leads.
 function members() {
   const known = [...nodes.values()];
   const leaders = known.filter(({ status }) => status?.role === "leader").sort((a, b) => b.status.term - a.status.term);
@@ -132,13 +132,13 @@ listen(
   () => summarize("The console has stopped. This page connects again when it is back."),
 );
 
-// Once a second, the charts get what all nodes together have done since. A node counts from its start.
+// Once a second, the charts get the increase in the nodes' totals, which restart from zero with each node.
 let before = new Map();
 setInterval(() => {
   const done = [0, 0, 0, 0];
   for (const { number: of, totals } of nodes.values()) {
     const last = before.get(of);
-    if (totals && last && totals[0] >= last[0]) totals.forEach((total, place) => (done[place] += total - last[place]));
+    if (totals && last && totals[0] >= last[0]) totals.forEach((total, i) => (done[i] += total - last[i]));
   }
   before = new Map([...nodes.values()].map(({ number: of, totals }) => [of, totals]));
   const [statements, statementTime, syncs, syncTime] = done;
@@ -147,23 +147,23 @@ setInterval(() => {
   charts[2].add(syncs ? (1000 * syncTime) / syncs : null);
 }, 1000);
 
-// What a button could not do is said at the top, for a while.
+// If a button's action fails, the error is shown at the top for a while.
 addEventListener("unhandledrejection", ({ reason }) => {
   find("trouble").textContent = reason.message;
   setTimeout(() => (find("trouble").textContent = ""), 8000);
 });
 
 function navigate() {
-  const places = ["cluster", "overview", "lessons"];
-  const place = places.find((each) => location.hash.startsWith(`#${each}`)) ?? "cluster";
-  for (const link of document.querySelectorAll("nav a")) link.classList.toggle("here", link.hash === `#${place}`);
-  for (const part of places) find(part).hidden = part !== place;
-  find("summary").hidden = place === "lessons"; // It is about the real nodes, not those of the lesson.
-  find("glossary").hidden = place === "overview";
+  const tabs = ["cluster", "overview", "lessons"];
+  const tab = tabs.find((each) => location.hash.startsWith(`#${each}`)) ?? "cluster";
+  for (const link of document.querySelectorAll("nav a")) link.classList.toggle("here", link.hash === `#${tab}`);
+  for (const part of tabs) find(part).hidden = part !== tab;
+  find("summary").hidden = tab === "lessons"; // It is about the real nodes, not those of the lesson.
+  find("glossary").hidden = tab === "overview";
   scrollTo(0, 0);
   show();
   showOverview();
-  if (place === "lessons") showLessons(find("lessons"));
+  if (tab === "lessons") showLessons(find("lessons"));
 }
 addEventListener("hashchange", navigate);
 navigate();

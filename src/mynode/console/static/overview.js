@@ -43,7 +43,7 @@ function merged(statements) {
   return [...sums.values()].sort((a, b) => b.total - a.total).slice(0, 20);
 }
 
-// Asks the nodes soon, and then regularly while somebody looks. Calls in quick succession count as one.
+// Asks the nodes soon, and then regularly while the page is visible. Calls in quick succession count as one.
 let planned;
 export function showOverview(delay = 200) {
   clearTimeout(planned);

@@ -12,7 +12,7 @@ export class Replay {
   constructor(root, title, text, following) {
     this.records = text.split("\n").filter(Boolean).map((line) => JSON.parse(line));
     const titles = this.records.some((record) => record.step) ? "step" : "say";
-    this.starts = this.records.flatMap((record, place) => (record[titles] ? [place] : []));
+    this.starts = this.records.flatMap((record, i) => (record[titles] ? [i] : []));
     if (!this.starts.length) throw new Error("This file was not written by `mynode simulate --record`.");
     this.heading = html("h2");
     this.text = html("p", { class: "story" });
@@ -131,7 +131,7 @@ function terms(before, { last, last_term: term }, nodes) {
   return known;
 }
 
-// The list of lessons, and the place for a file.
+// The list of lessons, and the file picker.
 export async function showLessons(root) {
   const name = location.hash.split("/")[1];
   const lessons = await (await fetch("/api/lessons")).json();

@@ -28,7 +28,7 @@ export class Ring {
   // `select`, if given, is called with the numbers of a node or of both ends of a link.
   constructor(root, select) {
     this.select = select;
-    this.places = new Map();
+    this.centres = new Map();
     this.cut = this.down = new Set();
     this.links = svg("g");
     this.flights = svg("g", { "aria-hidden": "true" });
@@ -42,9 +42,9 @@ export class Ring {
     const picture = JSON.stringify([nodes.map(({ number, role }) => [number, role]), faults, selected]);
     if (picture !== this.picture) this.#draw(nodes, faults, selected);
     this.picture = picture;
-    // Numbers change all the time. A node that was drawn anew for that would lose the click on it.
-    nodes.forEach(({ state }, place) =>
-      this.nodes.children[place].querySelectorAll(".state").forEach((line, row) => {
+    // Numbers change all the time. Redrawing the whole node each time would swallow clicks.
+    nodes.forEach(({ state }, i) =>
+      this.nodes.children[i].querySelectorAll(".state").forEach((line, row) => {
         const words = state[line.classList.contains("above") ? row - 3 + state.length : row] ?? "";
         if (line.textContent !== words) line.textContent = words;
       }),
@@ -52,14 +52,14 @@ export class Ring {
   }
 
   #draw(nodes, faults, selected) {
-    nodes.forEach(({ number }, place) => {
-      const angle = (2 * Math.PI * place) / nodes.length - Math.PI / 2;
-      this.places.set(number, { x: RADIUS * Math.cos(angle), y: RADIUS * Math.sin(angle) });
+    nodes.forEach(({ number }, i) => {
+      const angle = (2 * Math.PI * i) / nodes.length - Math.PI / 2;
+      this.centres.set(number, { x: RADIUS * Math.cos(angle), y: RADIUS * Math.sin(angle) });
     });
-    const lowest = Math.max(0, ...nodes.map(({ number }) => this.places.get(number).y));
+    const lowest = Math.max(0, ...nodes.map(({ number }) => this.centres.get(number).y));
     this.root.setAttribute("viewBox", `-215 -192 430 ${192 + lowest + NODE_RADIUS + 3 * LINE + 8}`);
     const focused = document.activeElement?.dataset?.key;
-    const pairs = nodes.flatMap((a, place) => nodes.slice(place + 1).map((b) => [a.number, b.number]));
+    const pairs = nodes.flatMap((a, i) => nodes.slice(i + 1).map((b) => [a.number, b.number]));
     this.links.replaceChildren(...pairs.map((pair) => this.#link(pair, faults, selected)));
     this.nodes.replaceChildren(...nodes.map((node) => this.#node(node, selected)));
     this.cut = new Set(faults.cut.map(String));
@@ -68,8 +68,8 @@ export class Ring {
   }
 
   #node({ number, role, isDown }, selected) {
-    const { x, y } = this.places.get(number);
-    // The lines stand outside the ring, where no link crosses them.
+    const { x, y } = this.centres.get(number);
+    // The labels are outside the ring, where no link crosses them.
     const [side, left, top] =
       y > 0 ? ["below", 0, NODE_RADIUS + LINE + 2]
       : Math.abs(x) < 1 ? ["beside", NODE_RADIUS + 9, -2 * LINE + 2]
@@ -92,7 +92,7 @@ export class Ring {
   }
 
   #link([a, b], faults, selected) {
-    const [from, to] = [this.places.get(a), this.places.get(b)];
+    const [from, to] = [this.centres.get(a), this.centres.get(b)];
     const isCut = (sender, receiver) => faults.cut.some(([x, y]) => x === sender && y === receiver);
     const late = faults.delayed.filter(([x, y]) => (x === a && y === b) || (x === b && y === a));
     const [there, back] = [isCut(a, b), isCut(b, a)];
@@ -117,13 +117,13 @@ export class Ring {
   send(from, to, className, count, isLost = this.cut.has(`${from},${to}`) || this.down.has(to)) {
     const kind = KIND_OF[className];
     const share = KINDS[kind]?.share ?? 1;
-    if (!this.places.has(from) || !this.places.has(to) || document.hidden || !this.root.clientWidth || Math.random() > share) return;
+    if (!this.centres.has(from) || !this.centres.has(to) || document.hidden || !this.root.clientWidth || Math.random() > share) return;
     if (!kind || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
     if (this.flights.childElementCount < MAX_FLIGHTS) this.#fly(from, to, kind, count, isLost);
   }
 
   #fly(from, to, kind, count, isLost) {
-    const [start, end] = [this.places.get(from), this.places.get(to)];
+    const [start, end] = [this.centres.get(from), this.centres.get(to)];
     const length = Math.hypot(end.x - start.x, end.y - start.y);
     const [dx, dy] = [(end.x - start.x) / length, (end.y - start.y) / length];
     // Both directions keep to their right, so that they do not meet.

@@ -40,42 +40,42 @@ export class SpaceTime {
     const x = LEFT + part * (this.width - LEFT);
     this.cover.setAttribute("x", x);
     if (part === 1) return Infinity;
-    const next = this.places.findIndex((place) => place > x);
+    const next = this.xs.findIndex((each) => each > x);
     return next <= 0 ? this.times[0] : this.times[next - 1];
   }
 
-  // Each moment gets a place. The way between two grows with the root of the time between them.
+  // Each moment gets an x coordinate. The distance between two grows with the square root of the time between them.
   #scale(records) {
     const all = records.flatMap(({ t, arrives }) => (arrives ? [t, arrives] : [t]));
     this.times = [...new Set(all)].sort((a, b) => a - b);
     const ways = [0];
-    this.times.slice(1).forEach((time, place) => ways.push(ways[place] + Math.sqrt(time - this.times[place]) + 0.3));
+    this.times.slice(1).forEach((time, i) => ways.push(ways[i] + Math.sqrt(time - this.times[i]) + 0.3));
     const unit = (this.width - LEFT - 40) / (ways.at(-1) || 1);
-    this.places = ways.map((way) => LEFT + 12 + way * unit);
-    this.x = (time) => this.places[this.times.indexOf(time)];
+    this.xs = ways.map((way) => LEFT + 12 + way * unit);
+    this.x = (time) => this.xs[this.times.indexOf(time)];
   }
 
   #lane(node, y, records, first) {
     const states = [first, ...records.filter((record) => record.node === node)].filter(Boolean);
-    const parts = states.map((state, place) => {
+    const parts = states.map((state, i) => {
       const from = state === first ? LEFT : this.x(state.t);
-      const to = states[place + 1] ? this.x(states[place + 1].t) : this.width;
+      const to = states[i + 1] ? this.x(states[i + 1].t) : this.width;
       return svg("line", { class: `lane ${state.role}`, x1: from, x2: to, y1: y, y2: y });
     });
     return [svg("text", { x: 0, y: y + 4 }, `node ${node}`), ...parts];
   }
 
-  // What arrives at the same place stands together.
+  // Messages that reach a node at the same time share a label.
   #words(messages, y) {
     const said = new Map();
     for (const { to, words, arrives } of messages) {
-      const place = `${arrives} ${to}`;
-      if (words && arrives !== null) said.set(place, { to, arrives, words: new Set([...(said.get(place)?.words ?? []), words]) });
+      const arrival = `${arrives} ${to}`;
+      if (words && arrives !== null) said.set(arrival, { to, arrives, words: new Set([...(said.get(arrival)?.words ?? []), words]) });
     }
     return [...said.values()].map(({ to, arrives, words }) => this.#label([...words].join(" / "), this.x(arrives) + 6, [y(to) - 7, y(to) + 15]));
   }
 
-  // Words on the first of these lines where they cover no others; null if there is no room.
+  // Put a label on the first of these lines where it covers no other label; null if there is no room.
   #label(words, wanted, lines) {
     const width = CHAR_WIDTH * words.length;
     const x = Math.min(wanted, this.width - width);
@@ -110,9 +110,9 @@ const notes = (records) =>
     return words ? [{ t, at, words: words.length > 60 ? `${words.slice(0, 58)} …` : words }] : [];
   });
 
-// All messages, or a fair choice of them if there are too many. Heartbeats go first.
+// All messages, or an even sample if there are too many. Heartbeats are dropped first.
 function chosen(messages) {
   const rest = messages.length > MAX_MESSAGES ? messages.filter((message) => !isBeat(message)) : messages;
   const share = Math.ceil(rest.length / MAX_MESSAGES);
-  return rest.filter((_, place) => place % share === 0);
+  return rest.filter((_, i) => i % share === 0);
 }

@@ -1,4 +1,4 @@
-// The SQL box: runs statements, and shows their results and their ways through the cluster.
+// The SQL box: runs statements, and shows their results and their paths through the cluster.
 
 import { post } from "./api.js";
 import { find, html, number, table } from "./dom.js";
@@ -41,17 +41,17 @@ export class SqlBox {
 
   async run(sql) {
     this.text.value = sql;
-    const place = html("article", { "aria-busy": "true" }, html("p", { class: "hint" }, "running …"));
-    find("answers").prepend(place);
+    const article = html("article", { "aria-busy": "true" }, html("p", { class: "hint" }, "running …"));
+    find("answers").prepend(article);
     while (find("answers").children.length > 20) find("answers").lastChild.remove();
     find("answers").querySelectorAll("details").forEach((way) => (way.open = false));
     try {
       const answers = await post("/api/sql", { page: this.page, sql, node: find("at").value || null });
-      place.replaceChildren(...answers.flatMap((answer) => this.#answer(answer)));
+      article.replaceChildren(...answers.flatMap((answer) => this.#answer(answer)));
     } catch (error) {
-      place.replaceChildren(html("pre", { class: "error" }, error.message));
+      article.replaceChildren(html("pre", { class: "error" }, error.message));
     }
-    place.removeAttribute("aria-busy");
+    article.removeAttribute("aria-busy");
   }
 
   #answer({ sql, error, tag, ms, columns, rows, count, notices, trace }) {

@@ -1,4 +1,4 @@
-// The way of one statement through the nodes, with measured times.
+// The path of one statement through the nodes, with measured times.
 
 import { html, svg } from "./dom.js";
 
@@ -7,7 +7,7 @@ const ROW = 30;
 const TOP = 24;
 // These steps are closely followed by others, which would hide them.
 const RADII = { received: 8, planned: 8, committed: 11, applied: 7.5 };
-// The part of the width until the reply. What happens later, on other nodes, has the rest.
+// The share of the width before the reply. Later steps on other nodes get the rest.
 const REPLY_AT = 0.8;
 
 // `steps` are objects with ms, node, step, sentence, chapter and function; see console/statements.py.
@@ -45,7 +45,7 @@ export function timeline(all, roomWidth) {
   return html("div", { class: "timeline" }, entries > 1 ? html("p", { class: "hint" }, note) : null, picture, explanations(steps, nodes, picture));
 }
 
-const ofLastEntry = (steps) => steps.filter((one) => one === steps.findLast(({ node, step }) => node === one.node && step === one.step));
+const ofLastEntry = (steps) => steps.filter((each) => each === steps.findLast(({ node, step }) => node === each.node && step === each.step));
 
 const lane = (node, y) =>
   svg("g", {}, svg("line", { class: "lane", x1: LEFT, x2: "99%", y1: y, y2: y }), svg("text", { x: 0, y: y + 4 }, `node ${node}`));

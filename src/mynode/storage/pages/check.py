@@ -37,7 +37,7 @@ class PageCheck:
     """What a check found.
 
     Args:
-        checkpoints: those with a valid meta, the newest first.
+        checkpoints: the checkpoints with a valid meta, the newest first.
         problems: the first error found in each checkpoint; empty if the file is sound.
         notes: unusual findings that are harmless.
     """
@@ -65,7 +65,7 @@ def check_pages(disk: Disk) -> PageCheck:
 
 
 def check_file(file: PageFile) -> PageCheck:
-    """As `check_pages`, for a page file of any name. Raises `DiskError`."""
+    """Like `check_pages`, for a page file of any name. Raises `DiskError`."""
     result = PageCheck()
     metas = file.metas()
     valid = sorted((meta for meta in metas if isinstance(meta, Meta)), key=lambda meta: -meta.checkpoint)

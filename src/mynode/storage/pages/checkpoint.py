@@ -22,7 +22,7 @@ SLICE_PAGES: Final = 64
 
 
 class State(Enum):
-    """How far a checkpoint has come."""
+    """The progress of a checkpoint."""
 
     WRITING = "writing"
     DURABLE = "durable"

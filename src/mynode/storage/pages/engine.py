@@ -53,7 +53,9 @@ class PageEngine:
         self._begin_epoch(1)
         self._replaced: list[Replaced] = []
         self._carried: list[Replaced] = []
-        """What the next checkpoint gives up besides `_replaced`: the last free list, and what a failed one gave up."""
+        """What the next checkpoint gives up besides `_replaced`: the last free list, and what a failed checkpoint gave
+        up.
+        """
         if meta.free_list:
             free, given_up, location = file.read_free_list(meta.free_list)
             self._ledger = PageLedger(free, given_up, meta.checkpoint, meta.page_count)
@@ -103,7 +105,7 @@ class PageEngine:
 
     @property
     def tree(self) -> Tree:
-        """The newest tree. It is immutable: its holders can read on while newer trees are adopted."""
+        """The newest tree. It is immutable: its holders can keep reading while newer trees are adopted."""
         return self._tree
 
     @property
@@ -113,7 +115,7 @@ class PageEngine:
 
     @property
     def applied(self) -> LogPoint:
-        """How far `tree` has followed the log."""
+        """The point in the log that `tree` has reached."""
         return self._applied
 
     @property

@@ -30,8 +30,8 @@ A **ref** is how one run refers to another, an integer of 64 bits:
 
 Every ref holds the checksum of what it refers to, so the meta's checksum covers the whole tree.
 
-**A commit.** Pages 0 and 1 hold a meta each. Checkpoint n writes its meta to page n modulo 2, over that of checkpoint n
-- 2. The meta of checkpoint n - 1 stays intact, with everything that it reaches:
+**A commit.** Pages 0 and 1 hold a meta each. Checkpoint n writes its meta to page n modulo 2, over the older meta.
+The meta of checkpoint n - 1 stays intact, with everything that it reaches:
 
 1. Write the dirty nodes, children before parents, and the free list, all to pages that neither meta reaches.
 2. Sync.
@@ -97,7 +97,7 @@ class Kind(IntEnum):
 
 
 class LogPoint(Frozen):
-    """How far a tree has followed the log: it holds the effects of all entries up to `index`, which is of `term`.
+    """A tree's point in the log: it holds the effects of all entries up to `index`, whose term is `term`.
 
     `membership` is the encoded configuration as of `index`. A raft log begins with a configuration, so `membership` is
     empty only at index 0.
@@ -108,7 +108,7 @@ class LogPoint(Frozen):
     membership: bytes
 
     def then(self, index: LogIndex, term: Term, membership: bytes | None) -> LogPoint:
-        """The same after more entries; `membership` is None if these did not change the configuration."""
+        """The point after more entries. `membership` is None if they did not change the configuration."""
         invariant(index >= self.index, "the applied index never goes back")
         return LogPoint(index, term, self.membership if membership is None else membership)
 
@@ -178,7 +178,7 @@ def decode_run(data: bytes, page: int, ref: Ref | None = None) -> tuple[Kind, by
         ref: the reference that led to the run; None for a meta.
 
     Raises:
-        CorruptionError: the checksum is wrong, or is not that of the run which `ref` refers to.
+        CorruptionError: the checksum is wrong, or differs from the checksum in `ref`.
     """
     if len(data) < HEADER_BYTES:
         raise _damaged(page, "the file ends before this page")

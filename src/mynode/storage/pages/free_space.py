@@ -83,7 +83,12 @@ class FreeSpace:
             all(end < start for end, (start, _) in zip(ends, extents[1:], strict=False)), "free extents do not touch"
         )
         invariant(not ends or ends[-1] <= self.end, "free pages lie below the end")
-        invariant(self._start_before == {start + length: start for start, length in extents}, "ends lead to starts")
+        invariant(
+            self._start_before == {start + length: start for start, length in extents},
+            "the index by end matches the extents",
+        )
         by_length = {(length, start) for length, starts in self._starts_by_length.items() for start in starts}
-        invariant(by_length == {(length, start) for start, length in extents}, "lengths lead to starts")
+        invariant(
+            by_length == {(length, start) for start, length in extents}, "the index by length matches the extents"
+        )
         invariant(self.pages == sum(length for _, length in extents), "free pages are counted")

@@ -46,8 +46,8 @@ class PageLedger:
     | 9          | page 31        | meta 9 has replaced meta 7, so no meta reaches page 20 any more                   |
     | 10         | page 31        | free, unless a read view still holds a tree from before checkpoint 8              |
 
-    So the pages that checkpoint n gives up become free when checkpoint n + 1 is durable and no tree is alive of the
-    epoch that ended when n began, or of an earlier one.
+    So the pages that checkpoint n gives up become free when checkpoint n + 1 is durable and no tree from before the
+    start of checkpoint n is still alive.
 
     Invariants (`check_invariants`): no page is free or given up twice. Every page of the file is free, given up, or
     reachable from the newest meta or a running checkpoint.
@@ -84,7 +84,7 @@ class PageLedger:
     def make_free_list(self, given_up: list[Location]) -> tuple[int, bytes]:
         """Allocate and encode the free list of a checkpoint that gives up `given_up`; returns its page and content.
 
-        Pages that only read views keep from being free are listed as free: after a restart there are no read views.
+        Pages held only by read views are listed as free: after a restart there are no read views.
         """
         waiting = [extent_of(location) for item in self._waiting for location in item.locations]
         pages = free_list_pages(len(self.space) + 1 + len(waiting) + len(given_up))

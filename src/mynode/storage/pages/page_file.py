@@ -34,7 +34,7 @@ class PageFile:
     """The open page file. Any thread may read; one at a time may write.
 
     After a failed write or sync nobody knows what is durable. So this call and every later write raise the same
-    `DiskError`. Only a full disk does no harm, unless it was a meta that found no room.
+    `DiskError`. A full disk is the exception, unless it prevented writing a meta.
     """
 
     def __init__(self, file: File) -> None:

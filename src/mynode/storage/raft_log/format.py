@@ -41,7 +41,7 @@ segment or offset are not valid here, and neither is a payload that imitates a b
 **Torn or damaged?** At start, the log must tell a batch that a crash interrupted (nobody relied on it) from a batch
 that was acknowledged and is damaged now. The order of writes tells them apart: write batch 1, fsync, write its seal,
 write batch 2, fsync, and so on. So anything valid after a batch proves that the batch was synced. The seal is that
-proof for the newest batch; nobody waits until it is durable. Let the checksum of batch 3 be wrong:
+proof for the newest batch; nobody waits until it is durable. Suppose that the checksum of batch 3 is wrong:
 
 | the newest segment | batch 3 is | and so |
 |---|---|---|
@@ -49,7 +49,7 @@ proof for the newest batch; nobody waits until it is durable. Let the checksum o
 | `1 seal 2 seal 3 seal` | damaged | `CorruptionError`; no file is changed |
 | `1 seal 2 seal 3 0000 4 seal` | damaged | the same |
 
-(etcd's WAL has a running CRC and no seals; it always takes a bad last record for torn.)
+(etcd's WAL has a running CRC and no seals; it always treats a bad last record as torn.)
 
 Three cases remain in which damage cannot be recognized, or does no harm:
 
@@ -249,7 +249,9 @@ class BatchEncoder:
             proposal_id, payload = entry.proposal_id, entry.payload
             index = entry.index
             if entry.term != term or index != expected:
-                invariant(index == expected and entry.term > term, "entries follow each other, their terms never fall")
+                invariant(
+                    index == expected and entry.term > term, "entries are consecutive, and their terms never decrease"
+                )
                 term = entry.term
                 block.term_runs.append((index, term))
             id_length = len(proposal_id)

@@ -75,7 +75,7 @@ class LogIndexTable:
         return self._run_terms[bisect_right(self._run_starts, index) - 1]
 
     def apply(self, change: Cut | EntryBlock) -> None:
-        """Follow a change of the log."""
+        """Update the index for a change of the log."""
         if isinstance(change, Cut):
             self._cut(change)
         else:
@@ -137,8 +137,7 @@ class LogIndexTable:
         return self.segments[bisect_right(self.segments, index, key=lambda segment: segment.first) - 1]
 
     def first_of_tail(self, max_bytes: int) -> LogIndex:
-        """The first of the newest entries that together fit into `max_bytes`: at least the last one, if there is
-        any."""
+        """The first index of the longest tail that fits into `max_bytes`. The last entry is always included."""
         first, total = self.last_index + 1, 0
         for segment in reversed(self.segments):
             for length in reversed(segment.lengths):

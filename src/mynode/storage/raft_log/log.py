@@ -28,7 +28,7 @@ from mynode.storage.raft_log.index import LogIndexTable, SegmentIndex
 from mynode.storage.raft_log.recovery import Recovered, recover
 
 _NEW_SUFFIX = ".new"
-"""Marks a segment that is still being created. A start deletes such files, which a crash has left."""
+"""Marks a segment that is still being created. If a crash leaves such a file behind, the next start deletes it."""
 
 
 class RaftLog:
@@ -113,7 +113,7 @@ class RaftLog:
 
     @property
     def term_runs(self) -> tuple[tuple[LogIndex, Term], ...]:
-        """(index, term) of the entry before `first_index`, then of each entry with another term than the one before."""
+        """(index, term) of the entry before `first_index`, then of each entry that begins a new term."""
         return self._index.term_runs()
 
     def configs_at_start(self, before: LogIndex) -> tuple[Entry, ...]:
@@ -310,7 +310,7 @@ class RaftLog:
 
     @contextmanager
     def _opened(self, segment: SegmentIndex) -> Iterator[File]:
-        """Only the file of the newest segment stays open: a process may not have as many open files as there are."""
+        """Only the newest segment stays open, because there can be more segments than the limit for open files."""
         if segment is self._index.segments[-1]:
             yield self._file
             return
@@ -359,7 +359,7 @@ def _term_in(persists: Sequence[Persist], index: LogIndex) -> Term | None:
 
 
 def _fit(segment: SegmentIndex, start: int, stop: int, max_bytes: int) -> tuple[int, int]:
-    """Where the entries from `start` to `stop` - 1 no longer fit into `max_bytes`, and how many bytes are left then."""
+    """The end of the entries from `start` to `stop` - 1 that fit into `max_bytes`, and the bytes left over."""
     for number, length in enumerate(segment.lengths[start:stop], start):
         if length > max_bytes:
             return number, max_bytes

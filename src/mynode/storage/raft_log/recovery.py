@@ -74,7 +74,7 @@ def _read_file(disk: Disk, name: str) -> bytes:
 
 
 def _is_blank(data: bytes, offset: int) -> bool:
-    """Whether the rest of a segment is zeros, reserved for batches. If it was a batch, the next header will tell."""
+    """Whether the rest of a segment is zeros, reserved for batches. The next header reveals a zeroed batch."""
     return not data[offset:].strip(b"\0")
 
 
@@ -86,9 +86,9 @@ class Recovered:
     """The content of the log, as far as it has been read.
 
     Attributes:
-        index: of all entries. The next batch goes to `size_bytes` of its newest segment.
-        hard_state: the newest one.
-        unsealed: offset and bytes of the newest batch if it has no seal, for then it may be in the page cache only.
+        index: the index of all entries. The next batch goes to `size_bytes` of its newest segment.
+        hard_state: the newest term and vote.
+        unsealed: offset and bytes of the newest batch if it has no seal, as then it may be in the page cache only.
         is_torn: the newest segment ends with a batch that a crash interrupted.
         configs: the indexes of the entries that hold a configuration, ascending.
         obsolete: the names of segments that a snapshot has replaced; a crash kept them from being deleted.

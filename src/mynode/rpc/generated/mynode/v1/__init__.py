@@ -118,7 +118,7 @@ class BackupPart(betterproto2.Message):
 
     cluster_id: "str" = betterproto2.field(1, betterproto2.TYPE_STRING)
     """
-    In the first message only: what is copied, how many records that are, and the time in ms since 1970.
+    In the first message only: what is copied, the number of records, and the time in ms since 1970.
     """
 
     version: "int" = betterproto2.field(2, betterproto2.TYPE_UINT64)
@@ -426,15 +426,15 @@ class PeerFrame(betterproto2.Message):
 
     sender_incarnation: "str" = betterproto2.field(6, betterproto2.TYPE_STRING)
     """
-    The incarnation of the sender and, if the configuration has it, the expected one of the receiver. Either side
-    refuses the stream if it knows another one.
+    The sender's incarnation and, if the configuration records it, the receiver's. Either side
+    refuses the stream if it has recorded a different incarnation.
     """
 
     receiver_incarnation: "str" = betterproto2.field(7, betterproto2.TYPE_STRING)
 
     format: "int" = betterproto2.field(8, betterproto2.TYPE_UINT32)
     """
-    The newest format that the sender reads; see mynode/base/versions.py. 0 from programs that had only the first.
+    The newest format that the sender reads; see mynode/base/versions.py. Programs with only format 1 send 0.
     """
 
 
@@ -527,7 +527,7 @@ class SentMessages(betterproto2.Message):
 
     kind: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
     """
-    The name of their class in the program, for example `AppendRequest`.
+    The message type, for example `AppendRequest`.
     """
 
     count: "int" = betterproto2.field(3, betterproto2.TYPE_UINT32)
@@ -738,7 +738,7 @@ class WatchReport(betterproto2.Message):
 
     statements: "int" = betterproto2.field(3, betterproto2.TYPE_UINT64)
     """
-    Since the node's start: statements that ended, the seconds that they took, syncs of the log, and their seconds.
+    Totals since the node started: the number and duration of statements, and of log syncs.
     """
 
     statement_s: "float" = betterproto2.field(4, betterproto2.TYPE_DOUBLE)
