@@ -1,1 +1,1 @@
-"""SQL: text to tokens to a typed tree, names and types bound to the catalog, a plan, and rows."""
+"""The SQL engine: parses a statement, binds it to the catalog, plans and optimizes it, and produces its rows."""

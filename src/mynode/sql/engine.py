@@ -1,4 +1,4 @@
-"""The way of a SQL statement on a node, from its text to its rows.
+"""The path of a SQL statement through a node, from its text to its rows.
 
     "SELECT a FROM t WHERE b = $1"
       │
@@ -16,11 +16,11 @@
       ▼
     rows
 
-Parsing and planning take longer than running a short statement. So the engine keeps the results of both. A plan is used
-again for other values of the parameters, and for texts that differ only in their literals (`syntax.similar`). It is
-replaced if the catalog changes, or if a table has become much larger or smaller.
+Parsing and planning take longer than running a short statement, so the engine caches the results of both. A plan is
+reused for other parameter values, and for texts that differ only in their literals (`syntax.similar`). It is replaced
+if the catalog changes, or if a table has become much larger or smaller.
 
-This file follows the statement: first the engine with the steps, and then each step.
+This file has the same order: first the engine that drives the steps, then each step.
 """
 
 from __future__ import annotations
@@ -88,11 +88,11 @@ from mynode.storage.tree import Tree
 from mynode.values.types import JSON, TEXT, Row, SqlType, python_types
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
-"""Types of parameters that are known before the statement is planned, by the numbers of the parameters."""
+"""The parameter types known before planning, by parameter number."""
 _PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, tuple[tuple[int, SqlType], ...]]
 """The text, and everything else on which the plan depends."""
 _PreparedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, ValueTypes, tuple[str | None, ...]]
-"""The same with the Python types of the parameters' values."""
+"""Like `_PlannedKey`, plus the Python types of the parameter values."""
 
 _READ_ONLY: Final = (
     *(ast.Query, ast.Explain, ast.ShowTables, ast.ShowColumns, ast.ShowIndexes),
@@ -101,9 +101,9 @@ _READ_ONLY: Final = (
 
 
 class SqlEngine:
-    """Parses and plans statements, and keeps the results. Each node has one.
+    """Parses and plans statements, and caches the results. One instance per node.
 
-    It is not thread-safe. But a call can pause (`base.pausing`) while others are made.
+    Not thread-safe, but other calls may run while one is paused (`base.pausing`).
 
     Args:
         plan_cache_entries: how many syntax trees and plans it keeps.
@@ -133,7 +133,7 @@ class SqlEngine:
     # --- the steps ----------------------------------------------------------------------------------------------------
 
     def parse(self, text: str) -> ParsedStatement:
-        """Parse one statement. Raises `SqlSyntaxError` with its position, or the errors of limits."""
+        """Parse one statement. Raises `SqlSyntaxError` with its position, or an error if a limit is exceeded."""
         parsed = self._parsed.get(text)
         if parsed is None:
             shape = shape_of(text)
@@ -144,7 +144,7 @@ class SqlEngine:
         return parsed
 
     def _parse_as_general(self, text: str, shape: Shape) -> ParsedStatement | None:
-        """Make a general statement of the text. None if it is the first text of its shape, or if the shape has none."""
+        """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
         opening = self._similar.get(shape.key)
         if isinstance(opening, _FirstOfShape):
             opening = opening_of(opening.shape, opening.tree)
@@ -168,9 +168,9 @@ class SqlEngine:
     ) -> PreparedStatement:
         """Make the statement ready to run in `source`, with these values or others of the same Python types.
 
-        Raises an `SqlError` if the statement is invalid. This error can depend on any part of the catalog. So in a
-        transaction, the whole catalog is then validated at COMMIT. A valid statement depends only on its own tables.
-        `PreparedStatement.run` adds these to what is validated.
+        Raises an `SqlError` if the statement is invalid. The error can depend on any part of the catalog, so the
+        transaction then validates the whole catalog at COMMIT. A valid statement depends only on its own tables, which
+        `PreparedStatement.run` adds to the read set.
 
         Args:
             declared: the names of types that the client has declared for the parameters.
@@ -212,7 +212,8 @@ class SqlEngine:
     ) -> PreparedStatement | None:
         """Prepare the general statement with these literals.
 
-        None if the exact text needs its own plan: for a better one (`needs_literals`), or to show its error.
+        None if the exact text needs its own plan, either to get a better plan (`needs_literals`) or to report its
+        error.
         """
         if len(parameters) != general.first - 1:
             return None
@@ -224,7 +225,7 @@ class SqlEngine:
             return None
 
     def _parse_exactly(self, parsed: ParsedStatement) -> ParsedStatement:
-        """The same statement without a general one."""
+        """The statement parsed with its own literals, instead of in its general form."""
         if parsed.general is None:
             return parsed
         exact = _parse(parsed.text)
@@ -320,7 +321,7 @@ def _prepare_of(parsed: ParsedStatement) -> ast.Prepare:
 
 @contextmanager
 def _errors_depend_on_catalog(source: ReadView | Transaction) -> Iterator[None]:
-    """If this block raises an `SqlError`, the transaction has read the whole catalog."""
+    """If the block raises an `SqlError`, add the whole catalog to the transaction's read set."""
     try:
         yield
     except SqlError:
@@ -352,7 +353,7 @@ class ParsedStatement:
 
 @dataclass(frozen=True, slots=True)
 class _FirstOfShape:
-    """The first text of a shape. A second one shows that it pays to look for literals that can become parameters."""
+    """Marks a shape that was seen once. Turning literals into parameters pays only from the second text on."""
 
     shape: Shape
     tree: ast.Statement
@@ -375,10 +376,10 @@ def _is_read_only(tree: ast.Statement) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class _Planned:
-    """The function for a plan, and what must be true when it is used.
+    """A compiled plan, and the conditions under which it is valid.
 
     Attributes:
-        columns: those of the returned rows.
+        columns: the result columns.
         parameter_types: the types of the parameters in this plan.
         tables: the tables that it uses.
         views: the keys and the catalog records of the views that it uses.
@@ -402,8 +403,8 @@ class _Planned:
 def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes], _Planned]) -> _Planned:
     """The plan for parameters with values of these Python types.
 
-    The statement decides about the type of a parameter: in `WHERE id = $1`, it is the type of `id`. So values of many
-    types share a plan. But there are two exceptions:
+    The statement determines the type of a parameter: in `WHERE id = $1`, it is the type of `id`. So values of many
+    types share a plan. There are two exceptions:
 
     - A value that does not fit this type keeps its own type, as 1.5 does in `WHERE id < $1`.
     - If the statement is invalid without the types of the values, all of them keep their own types. For example, the
@@ -491,7 +492,7 @@ class PreparedStatement:
     """A statement that is ready to run. It can run any number of times, until the catalog changes.
 
     Attributes:
-        columns: those of the returned rows; empty if it returns no rows.
+        columns: the result columns; empty if it returns no rows.
         is_read_only: whether it cannot change data.
         needs: the privileges that it needs.
         sizes: the row counts for which the optimizer chose the plan.
@@ -539,7 +540,7 @@ class PreparedStatement:
         self._load_catalog = load_catalog
 
     def completed_by(self, values: Row, parameters: Row) -> PreparedStatement:
-        """The statement with its last parameters given, once and for all. The client gives the others, as `parameters`.
+        """The statement with its trailing parameters fixed to `values`. The client supplies the others.
 
         Raises an `SqlError` if the values do not fit.
         """
@@ -568,7 +569,7 @@ class PreparedStatement:
         return self.run_again(context)
 
     def run_again(self, context: ExecutionContext) -> Execution:
-        """Like `run`, in a transaction in which it has already run, and which has not changed the catalog since."""
+        """Like `run`, for a transaction that has already run the statement and has not changed the catalog since."""
         context.load_catalog = self._load_catalog
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)

@@ -37,7 +37,7 @@ def aggregate_call(
     order: Sequence[Expression],
     filter_: Expression | None,
 ) -> AggregateCall:
-    """The call with its arguments cast to the aggregate's types. `order` are the bound expressions of its ORDER BY.
+    """The call with its arguments cast to the aggregate's types. `order` holds the bound expressions of its ORDER BY.
 
     Raises `UndefinedFunctionError`, `DatatypeMismatchError` or `InvalidColumnReferenceError`.
     """
@@ -54,7 +54,7 @@ def aggregate_call(
         given.append(second)
         if aggregate.takes_nulls:
             second = boxed(second)
-        elif aggregate.keeps_values and is_nullable(second):  # a NULL separates like an empty text
+        elif aggregate.keeps_values and is_nullable(second):  # a NULL separator acts as an empty one
             second = Coalesce((second, Constant(b"" if wanted is BYTEA else "", wanted)), wanted)
     if aggregate.takes_nulls:
         argument = boxed(argument)

@@ -39,7 +39,7 @@ _LETTER: Final = Function(
 def array_value(
     calls: TypedCalls, parts: Sequence[Expression], positions: Sequence[int], wanted: SqlType | None, position: int
 ) -> Expression:
-    """`ARRAY[parts]`. If it is cast to a type of arrays, this is `wanted`."""
+    """`ARRAY[parts]`. `wanted` is the array type that it is cast to, if any."""
     if not parts and wanted is None:
         raise IndeterminateDatatypeError(
             "cannot determine type of empty array",
@@ -124,5 +124,5 @@ def gathered(subquery: plan.QueryNode, ids: ColumnIds, position: int) -> plan.Ag
 
 
 def boxed(value: Expression) -> Expression:
-    """The value in a tuple. So it is never NULL, and an aggregate gets NULLs, too."""
+    """The value wrapped in a tuple, so that an aggregate receives it even if it is NULL."""
     return Call(boxing(value.type), (value,))

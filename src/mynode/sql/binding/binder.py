@@ -4,7 +4,7 @@
 
     Call(<, (Call(+, (column 1, INTEGER 1)), Call(length, (column 2))))
 
-A `Binder` has one method for each kind of node. Their larger parts are in the other modules of this package.
+A `Binder` has one method for each kind of node. The longer cases live in the other modules of this package.
 """
 
 from __future__ import annotations
@@ -102,12 +102,12 @@ class Binder:
         outer: the binder of the query around a sub-query. It resolves the names that this one does not know.
 
     Attributes:
-        aggregates_in: None if the clause can contain aggregates. Otherwise its name for the error.
+        aggregates_in: None if the clause can contain aggregates. Otherwise the clause's name, for the error.
         bare_columns: the columns that are used outside aggregates, with their positions.
         outer_calls: the aggregates of this query that its sub-queries contain, with their columns.
         windows: binds window functions; None if the clause cannot contain any.
         groupings: the calls of GROUPING with their positions.
-        in_aggregate: whether we are within the arguments of an aggregate.
+        in_aggregate: whether an aggregate's arguments are being bound.
     """
 
     __slots__ = (
@@ -141,14 +141,12 @@ class Binder:
         self.groupings: dict[Expression, int] = {}
 
     def with_results_of(self, other: Binder) -> Binder:
-        """This binder, after it shares the sub-queries with another one: if both contain the same sub-query, it runs
-        once.
-        """
+        """Share sub-queries with another binder, so that a sub-query in both runs once. Returns this binder."""
         self._results.share_with(other._results)
         return self
 
     def keep_results(self, kept: Collection[Expression]) -> None:
-        """Forget all other sub-queries. If one of them occurs again, it gets a new column."""
+        """Forget all sub-queries except `kept`. A forgotten sub-query gets a new column if it occurs again."""
         self._results.keep_only(kept)
 
     def take_pending(self) -> list[Pending]:
@@ -243,7 +241,7 @@ class Binder:
         return self.assigned_value(self.bind(node), target, column_name, node.position)
 
     def assigned_value(self, bound: Expression, target: SqlType, column_name: str, position: int) -> Expression:
-        """The same for an expression that is already bound."""
+        """Like `assigned`, for an expression that is already bound."""
         coerced = coerce(bound, target, CastLevel.ASSIGNMENT, self._parameters, position)
         if coerced is None:
             raise assignment_mismatch(column_name, target, bound.type, position)
@@ -257,7 +255,7 @@ class Binder:
         """`left = right`."""
         return self._calls.comparison("=", left, right, position)
 
-    # --- one method a kind of node ------------------------------------------------------------------------------------
+    # --- one method for each kind of node -----------------------------------------------------------------------------
 
     def _column(self, node: ast.ColumnReference) -> Expression:
         found: Expression | None = self._find_column(node)
@@ -270,7 +268,9 @@ class Binder:
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
 
     def _whole_row(self, table: str, position: int) -> Expression | None:
-        """The row of this table as one value, if there is one. It is NULL if an outer join did not find the table."""
+        """The named table's row as one value; None if there is no such table. It is NULL in an unmatched outer join
+        row.
+        """
         if self._scope.has_source(table):
             source = self._scope.source(table, position)
             self._use(source.columns, position)
@@ -308,9 +308,9 @@ class Binder:
         return self._operator(symbol, (node.left, node.right), node.position)
 
     def _rows(self, *nodes: ast.Expression) -> list[Row] | None:
-        """The entries of rows that are written as such: `(a, b) = (SELECT c, d …)`. None for other expressions.
+        """The entries of explicit row values, as in `(a, b) = (SELECT c, d …)`; None for other expressions.
 
-        Those are compared entry by entry; whole rows, as in `t = u`, as values, in which NULLs are equal.
+        Explicit rows are compared entry by entry. Whole rows, as in `t = u`, are compared as values, with NULLs equal.
         """
         if not any(isinstance(node, ast.RowValue) for node in nodes):
             return None
@@ -326,7 +326,7 @@ class Binder:
         return rows
 
     def _entries(self, row: ast.RowValue) -> Iterator[Expression]:
-        """The entries of a row. In `ROW(t.*, 1)`, each column of `t` is one."""
+        """The entries of a row. In `ROW(t.*, 1)`, each column of `t` is an entry."""
         for entry in row.entries:
             bound = self.bind(entry)
             yield from entries_of(bound) if isinstance(entry, ast.WholeRow) and bound.type.fields else (bound,)
@@ -509,7 +509,7 @@ class Binder:
 
     @contextmanager
     def inside_aggregate(self, position: int) -> Iterator[None]:
-        """In this block, the arguments of an aggregate are bound. `position` is that of the aggregate."""
+        """A block for binding the arguments of the aggregate at `position`."""
         if self.in_aggregate:
             raise GroupingError("aggregate function calls cannot be nested", position=position)
         self.in_aggregate = True
@@ -519,7 +519,7 @@ class Binder:
     def own_aggregate(self, call: AggregateCall, position: int) -> Expression:
         """The aggregate, or the outer column with its value.
 
-        As in standard SQL, an aggregate whose columns all come from an outer query is computed by this query.
+        As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
         """
         outer = {node.column for node in walk(call) if isinstance(node, OuterValue)}
         owner = self
@@ -531,7 +531,7 @@ class Binder:
         return call if owner is self else OuterValue(owner._called_from_below(call, position))
 
     def _called_from_below(self, call: AggregateCall, position: int) -> PlanColumn:
-        """The column with the value of an aggregate of this query that a sub-query contains."""
+        """The column for an aggregate that belongs to this query but is written in a sub-query."""
         if self.in_aggregate:
             raise GroupingError("aggregate function calls cannot be nested", position=position)
         own_columns = self._scope.all_columns()
@@ -557,7 +557,7 @@ class Binder:
         return tuple(Call(entry_of(place, column.type), (row,)) for place, column in enumerate(subquery.columns))
 
     def subquery(self, query: ast.Query) -> plan.QueryNode:
-        """The plan of a sub-query in this clause. Raises `FeatureNotSupportedError` if it cannot contain any."""
+        """The plan of a sub-query in this clause. Raises `FeatureNotSupportedError` if the clause allows none."""
         if self._plan_query is None:
             place = (self.aggregates_in or "this place").removesuffix("s")
             raise FeatureNotSupportedError(f"cannot use subquery in {place}", position=query.position)

@@ -59,7 +59,7 @@ def definition_text(expression: Expression) -> str:
 
 
 def pretty_text(expression: Expression) -> str:
-    """The same with fewer parentheses, as for `pg_get_indexdef(oid, 0, true)`."""
+    """Like `definition_text`, but with fewer parentheses, as for `pg_get_indexdef(oid, 0, true)`."""
     if isinstance(expression, And):
         return " AND ".join(map(pretty_text, conjuncts(expression)))
     text = _CAST_NAME.sub(r"\1::", definition_text(expression))

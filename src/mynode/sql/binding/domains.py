@@ -1,4 +1,4 @@
-"""Checks the rules of domains. Apart from these, a value of a domain is a value of its underlying type."""
+"""Checks the constraints of domains. Apart from those, a value of a domain is a value of its underlying type."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
 
 def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
-    """The value, computed for each use. Running it raises `NotNullViolationError`, `CheckViolationError`."""
+    """The value with the domain's checks, which raise `NotNullViolationError` or `CheckViolationError` at run time."""
     column = ids.column("value", domain.type.base, nullable=True)
     scope = Scope((Source(domain.name, (column,)),))
     conditions = [

@@ -46,7 +46,7 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
 def shown_index(table: Table, index: Index) -> BoundIndex:
     """The index for its definition, with the declared types of all columns.
 
-    The binder lets a VARCHAR column be a TEXT, where PostgreSQL's definitions contain a cast.
+    The binder normally treats a VARCHAR column as TEXT, but PostgreSQL's definitions contain a cast.
     """
     columns = ColumnIds().of_table(table, table.name)
     declared = {column: ColumnValue(column) for column in columns}

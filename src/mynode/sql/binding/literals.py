@@ -1,4 +1,4 @@
-"""Literals as constants. A quoted one, and NULL, has no type yet."""
+"""Binds literals as constants. Quoted literals and NULL have no type yet."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from mynode.values.types import BIGINT, BOOLEAN, BYTEA, INTEGER, MAX_INTEGER, NU
 
 
 def literal_value(calls: TypedCalls, node: ast.Literal) -> Expression:
-    """Raises `CharacterNotInRepertoireError` or `NumericOutOfRangeError`."""
+    """The literal as a constant. Raises `CharacterNotInRepertoireError` or `NumericOutOfRangeError`."""
     match node:
         case ast.NullLiteral():
             return Constant(None, UNKNOWN)
@@ -31,5 +31,5 @@ def literal_value(calls: TypedCalls, node: ast.Literal) -> Expression:
 
 
 def integer_value(value: int) -> Expression:
-    """An INTEGER, or a BIGINT if it is too wide; the parser calls nothing wider an integer."""
+    """An INTEGER constant, or a BIGINT if the value needs it. The parser produces no wider integers."""
     return Constant(value, INTEGER if -MAX_INTEGER - 1 <= value <= MAX_INTEGER else BIGINT)

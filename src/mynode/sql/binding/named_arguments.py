@@ -1,4 +1,4 @@
-"""Calls with the names of parameters: `make_interval(days => 10)` is `make_interval(0, 0, 0, 10)`."""
+"""Calls with named arguments: `make_interval(days => 10)` is `make_interval(0, 0, 0, 10)`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from mynode.sql.syntax import ast
 
 _Parameters: TypeAlias = dict[str, bool | int | str | None]
 _MISSING: Final = None
-"""For a parameter that has no default."""
+"""Marks a parameter that has no default."""
 _ON_PATH: Final[_Parameters] = {
     "target": _MISSING,
     "path": _MISSING,
@@ -38,7 +38,7 @@ PARAMETERS: Final[dict[str, _Parameters]] = {
         for suffix in ("", "_tz")
     },
 }
-"""The functions that can be called by names: their parameters with their defaults."""
+"""The parameters and defaults of each function that accepts named arguments."""
 
 
 def in_order(call: ast.FunctionCall) -> ast.FunctionCall:
@@ -53,7 +53,7 @@ def in_order(call: ast.FunctionCall) -> ast.FunctionCall:
         raise UndefinedFunctionError(
             f"function {call.name}({', '.join(f'{name} => …' for name in call.names)}) does not exist",
             position=call.position,
-            hint=f"Its parameters are {', '.join(parameters)}." if parameters else "Leave out the names of parameters.",
+            hint=f"Its parameters are {', '.join(parameters)}." if parameters else "Pass the arguments by position.",
         )
     return replace(call, arguments=tuple(filter(None, values)), names=())
 

@@ -54,11 +54,11 @@ class TableNames:
     """Finds the tables and views of one statement, and records them.
 
     Attributes:
-        path: the schemas in which names without a schema are searched.
+        path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
         named: the tables and views in the text of the statement, without those in the queries of views. Their keys are
-            those of `ViewUse.written`.
+            as in `ViewUse.written`.
         notices: notices for the client, sent when the statement is done.
         needs: the privileges that the statement needs, each once: the keys contain the objects' `id()`.
     """
@@ -78,8 +78,8 @@ class TableNames:
         self._bound: Mapping[str, ViewUse] = {}
 
     def in_view(self, view: View) -> TableNames:
-        """The names for the query of a view. There, they refer to the same tables and columns as when it was created,
-        even if these have been renamed.
+        """The names for a view's query. They refer to the same tables and columns as when the view was created, even if
+        those have been renamed.
         """
         inner = TableNames(self.catalog)
         inner.used, inner.used_views = self.used, self.used_views
@@ -88,7 +88,7 @@ class TableNames:
         return inner
 
     def need(self, privilege: str, on: Object | UserType) -> None:
-        """Note that the statement needs a privilege on an object, and may use its schema."""
+        """Note that the statement needs a privilege on an object, and USAGE on its schema."""
         self.needs[id(on), privilege, self._reader] = Need(on, privilege, self._reader)
         if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
@@ -100,7 +100,7 @@ class TableNames:
     def key(self, name: ast.TableName, exists: Callable[[RelationKey], object] | None = None) -> RelationKey:
         """The key of the first relation on the search path that has this name; if there is none, where it would be.
 
-        `exists`: tells whether there is such a relation; if it is not given, tables and views are searched.
+        `exists` tells whether there is such a relation; if it is not given, tables and views are searched.
         """
         bound = self.bound(name)
         if bound is not None:
@@ -157,7 +157,7 @@ class TableNames:
         return table
 
     def known(self, key: RelationKey) -> Table:
-        """A table that the definition of another one refers to, so it exists."""
+        """A table that must exist, because another table's definition refers to it."""
         table = self.used[key] = self.catalog.tables[key]
         return table
 
@@ -178,7 +178,7 @@ class TableNames:
         return self.catalog.has_relation(relation_key(schema, name))
 
     def missing(self, name: ast.TableName, kind: str, *, if_exists: bool) -> RelationKey:
-        """For a DROP of something that does not exist: a notice if this is allowed. Returns where it was searched.
+        """Handle the DROP of a missing object: add a notice under IF EXISTS. Returns the key that was looked up.
 
         Raises `UndefinedTableError`, or `InvalidSchemaNameError` if even the schema does not exist.
         """
@@ -220,15 +220,15 @@ class TableNames:
 
 
 def shown(key: RelationKey, path: SearchPath | None = None) -> str:
-    """A relation's name in SQL: with its schema, unless this is on the path, by default that of the session."""
+    """A relation's name in SQL, qualified unless its schema is on `path` (by default the session's search path)."""
     schema, name = schema_of(key), quoted(name_of(key))
     return name if schema in (search_path() if path is None else path) else f"{quoted(schema)}.{name}"
 
 
 def use_of(uses: Mapping[str, ViewUse], name: ast.TableName) -> ViewUse | None:
-    """What a name in the query of a view refers to. `uses` are those of the view, by `ViewUse.written`."""
+    """What a name in the query of a view refers to. `uses` is keyed by `ViewUse.written`."""
     found = uses.get(_written(name))
-    # Views that are older than schemas do not tell `public.city` from `city`.
+    # Views stored before MyNode had schemas do not distinguish `public.city` from `city`.
     return uses.get(name.name) if found is None and name.schema == PUBLIC else found
 
 
@@ -266,7 +266,7 @@ def undefined_type(name: str, position: int) -> UndefinedTypeError:
 
 
 def resolve_column_type(name: ast.TypeName) -> SqlType:
-    """The type of a column with this name. Raises `FeatureNotSupportedError` for types that only results can have."""
+    """The named type, for use in a column. Raises `FeatureNotSupportedError` for types that only results can have."""
     found = resolve_type(name)
     if not is_stored(found):
         raise FeatureNotSupportedError(f"columns of type {found} are not supported", position=name.position)
@@ -301,7 +301,7 @@ def full_type_name(oid: int, name: str) -> str:
 
 @contextmanager
 def types_of(table: Table) -> Iterator[None]:
-    """In this block, names of types mean those of the table's columns. So its indexes work without a catalog."""
+    """In this block, type names resolve to the types of the table's columns, so its indexes need no catalog."""
     enums = [single for column in table.columns if (single := column.type.element or column.type).labels]
     known = [*(UserType(enum.name, enum) for enum in enums), *(each.domain for each in table.columns if each.domain)]
     token = _TYPES_OF_TABLE.set(known)

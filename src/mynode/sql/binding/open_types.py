@@ -57,7 +57,7 @@ def with_types(
     ids: ColumnIds,
     position: int,
 ) -> plan.QueryNode:
-    """The node with columns of these types. `values` are those of `column_values`, which are cast implicitly."""
+    """The node with columns of these types. `values` come from `column_values` and are cast implicitly."""
     if [column.type for column in node.columns] == list(types):
         return node
     typed = tuple(

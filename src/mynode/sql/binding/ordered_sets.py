@@ -115,7 +115,7 @@ def _counts(
     order: Sequence[SortKey],
     filter_: Expression | None,
 ) -> tuple[AggregateCall, AggregateCall]:
-    """The two numbers of `RANKS`."""
+    """The two counts from which the functions in `RANKS` compute their results."""
     if len(given) != len(order):
         raise UndefinedFunctionError(
             f"function {node.name} does not exist with these arguments",

@@ -44,7 +44,7 @@ class ParameterTypes:
     def __init__(self, declared: Mapping[int, SqlType]) -> None:
         self._types = dict(declared)
         self.count = 0
-        """The greatest number of a parameter used so far."""
+        """The highest parameter number used so far."""
 
     def use(self, number: int) -> SqlType:
         """Note that the parameter is used. Returns its type so far."""
@@ -61,7 +61,7 @@ class ParameterTypes:
 
 
 def types_by_number(names: Sequence[str | None]) -> dict[int, SqlType]:
-    """The types with these names, by the numbers of their parameters; those that are None, or unknown, are left out."""
+    """The named types by parameter number. Names that are None or unknown are left out."""
     named = ((number, type_from_text(name)) for number, name in enumerate(names, 1) if name is not None)
     return {number: type_ for number, type_ in named if type_ is not None}
 

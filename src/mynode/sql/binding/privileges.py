@@ -1,7 +1,7 @@
 """The privileges that a statement needs, and whether the current role has them.
 
-The names in a statement are bound only once for all roles. Meanwhile, `TableNames` notes the privileges that the
-statement needs. With the plan, these `Needs` are kept. Whoever runs the plan must have them.
+A statement is bound once for all roles. During binding, `TableNames` notes the privileges that it needs. These `Needs`
+are cached with the plan and checked for each role that runs it.
 
 A query in a view needs the privileges of the view's owner, not of its user.
 """
@@ -60,7 +60,7 @@ class Needs:
     """The privileges that a plan needs.
 
     Attributes:
-        met_by: the identities that are known to have it. This holds as long as the plan, because a plan belongs to one
+        met_by: the identities that are known to have them. This holds for the life of the plan, which belongs to one
             version of the catalog.
     """
 
@@ -74,7 +74,7 @@ class Needs:
         return current is FIRST_IDENTITY or current in self.met_by
 
     def check(self, catalog: Catalog) -> None:
-        """Raises `InsufficientPrivilegeError` if the current role lacks a privilege. `catalog` is that of the plan."""
+        """Raises `InsufficientPrivilegeError` if the current role lacks a privilege. `catalog` is the plan's."""
         if self.are_met:
             return
         role = current_role(catalog)
@@ -85,7 +85,7 @@ class Needs:
         self.met_by.add(identity())
 
     def check_still(self, newest: Catalog) -> None:
-        """Like `check`, for a query of the past: whoever has lost a privilege cannot read old rows either."""
+        """Like `check`, for a historical query: a role that has lost a privilege cannot read old rows either."""
         objects = {_lasting_name(on): on for on in objects_in(newest)}
 
         def as_it_is(old: Object | UserType) -> Object | UserType:
@@ -122,7 +122,8 @@ def hide_unreadable_rows(error: SqlError, catalog: Catalog) -> None:
 def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
     """The role whose privileges count for the current identity, or for `who`.
 
-    Raises `UndefinedObjectError` if it was dropped, or `InsufficientPrivilegeError` if the user may not be this role.
+    Raises `UndefinedObjectError` if it was dropped, or `InsufficientPrivilegeError` if the user may not assume this
+    role.
     """
     login, user, name, login_id = who or identity()
     # Not `find_role`: a dropped user `postgres` must not become the superuser.
@@ -152,7 +153,7 @@ def role_named(catalog: Catalog, name: ast.Identifier) -> Role:
 
 
 def is_member(catalog: Catalog, role: Role, of: Role, *, by_set_role: bool = False) -> bool:
-    """Whether a role may do all that another one may. For `by_set_role`, see `reached`."""
+    """Whether `role` has all the privileges of `of`. For `by_set_role`, see `reached`."""
     return role.is_superuser or of.id in _reached(catalog, role, by_set_role=by_set_role)
 
 
@@ -165,7 +166,7 @@ def require_operator(catalog: Catalog, what: str) -> None:
 def has_privilege(
     catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
 ) -> bool:
-    """Whether the role has a privilege on an object, or even may give it to others."""
+    """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
     if role.is_superuser:
         return True
     ids = _reached(catalog, role)
@@ -178,9 +179,10 @@ def has_privilege(
 
 
 def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:
-    """The sequence with the owner and privileges that count.
+    """The sequence with its effective owner and privileges.
 
-    If it belongs to a table, it has the table's owner. INSERT there includes USAGE here, and SELECT includes SELECT.
+    A sequence that belongs to a table has the table's owner. INSERT on the table implies USAGE on the sequence, and
+    SELECT implies SELECT.
     """
     if sequence.belongs_to is None:
         return sequence
@@ -197,7 +199,7 @@ def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
 
 
 def _reached(catalog: Catalog, role: Role, *, by_set_role: bool = False) -> frozenset[int]:
-    """As `roles.reached`, which is computed once for each role."""
+    """`roles.reached`, cached for each role."""
     key = ("reached", role.id, by_set_role)
     found: frozenset[int] | None = catalog.derived.get(key)
     if found is None:

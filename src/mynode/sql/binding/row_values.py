@@ -66,7 +66,7 @@ def entry_named(value: Expression, name: str, position: int) -> Expression:
 
 
 def whole_row(source: Source, case_id: int) -> Expression:
-    """The row of a table as one value; NULL if an outer join did not find any."""
+    """The row of a table as one value; NULL if an outer join found no match."""
     if source.is_value:
         return ColumnValue(source.columns[0])
     row = row_value([ColumnValue(column) for column in source.columns], [column.name for column in source.columns])
@@ -141,7 +141,7 @@ def null_row(entries: Sequence[Expression], *, is_negated: bool) -> Expression:
 
 
 def check_widths(left: Sequence[Expression], right: Sequence[Expression], position: int) -> None:
-    """Raises `SqlSyntaxError` for rows of different lengths, `ProgramLimitExceededError` for too long ones."""
+    """Raises `SqlSyntaxError` for rows of different lengths, `ProgramLimitExceededError` for rows that are too long."""
     if len(left) != len(right):
         raise SqlSyntaxError("unequal number of entries in row expressions", position=position)
     if len(left) > MAX_ROW_ENTRIES:

@@ -1,4 +1,4 @@
-"""Scopes: the tables and columns that expressions can use at one place of a statement.
+"""Scopes: the tables and columns that expressions can use at one point in a statement.
 
 In `SELECT a.x, y FROM t AS a JOIN u ON ...`, the scope of the select list has the sources `a` and `u`. `a.x` is a
 column of the source `a`; `y` must be a column of exactly one source.
@@ -75,7 +75,7 @@ class Source:
     is_value: bool = False
 
     def is_called(self, table: str) -> bool:
-        """Whether `table` before a column means this source. It can be a qualified name."""
+        """Whether the column qualifier `table` refers to this source. The qualifier can include a schema."""
         return table in (self.name, self.qualified)
 
 
@@ -149,7 +149,7 @@ class Scope:
         return found[0] if found else None
 
     def table_oid(self, name: str | None) -> int:
-        """The oid of the source of this name, or of the only one; 0: none is meant."""
+        """The oid of the source with this name, or of the only source; 0 if there is none."""
         found = [source.oid for source in self.sources if name is None or source.is_called(name)]
         return found[0] if len(found) == 1 else 0
 

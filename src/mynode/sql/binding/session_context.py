@@ -1,4 +1,4 @@
-"""The settings of a session on which the meaning of a statement, and the constants in its plan, depend."""
+"""The session settings that affect the meaning of a statement and the constants in its plan."""
 
 from __future__ import annotations
 

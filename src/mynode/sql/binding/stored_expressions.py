@@ -1,7 +1,7 @@
 """Binds expressions that the schema stores as text: DEFAULT values, generated columns and CHECK constraints.
 
-They are bound when they are created, so that errors are found early, and again for each plan that uses them. Then
-errors have no position, because the text is not a part of the planned statement.
+They are bound when they are created, so that errors are found early, and again for each plan that uses them. In the
+second case, errors have no position, because the text is not a part of the planned statement.
 """
 
 from __future__ import annotations

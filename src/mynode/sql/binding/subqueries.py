@@ -24,7 +24,7 @@ from mynode.sql.plan.parts import outer_columns
 
 @dataclass(frozen=True, slots=True)
 class EachRow:
-    """Marks a function that returns rows in a select list. `applied` replaces it by a `FunctionRows`."""
+    """Marks a set-returning function in a select list. `applied` replaces it by a `FunctionRows`."""
 
     operands: tuple[Expression, ...]
     function: Function
@@ -51,23 +51,23 @@ class Pending:
         return outer_columns(self.subquery) | columns_of(self.operands)
 
     def with_operands(self, change: Callable[[Expression], Expression]) -> Pending:
-        """The same with `change` applied to its operands."""
+        """A copy with `change` applied to its operands."""
         if not isinstance(self.question, plan.AnyMatch | EachRow):
             return self
         return replace(self, question=replace(self.question, operands=tuple(map(change, self.question.operands))))
 
 
 def operands(pending: Iterable[Pending]) -> list[Expression]:
-    """The operands of all of them."""
+    """The operands of all the pending sub-queries."""
     return [operand for each in pending for operand in each.operands]
 
 
 def applied(node: plan.QueryNode, pending: Iterable[Pending]) -> plan.QueryNode:
-    """The node with an `Apply` above it for each sub-query, so that its rows have the results as more columns.
+    """The node with an `Apply` above it for each sub-query, so that its rows have the results as extra columns.
 
-    Functions that return rows are called together for each row of the node, as PostgreSQL does:
-    `SELECT generate_series(1, 3), generate_series(1, 2)` returns the three rows (1, 1), (2, 2) and (3, NULL). But a
-    function whose argument is the result of another one comes after it.
+    Functions that return rows are called together for each row of the node, as PostgreSQL does: `SELECT
+    generate_series(1, 3), generate_series(1, 2)` returns the three rows (1, 1), (2, 2) and (3, NULL). But a function
+    whose argument is the result of another one comes after it.
     """
     together: list[tuple[EachRow, PlanColumn]] = []
     for each in _by_level(list(pending)):
@@ -82,7 +82,7 @@ def applied(node: plan.QueryNode, pending: Iterable[Pending]) -> plan.QueryNode:
 
 
 def _by_level(pending: list[Pending]) -> list[Pending]:
-    """The same in an order in which functions are neighbours if they are nested equally deep."""
+    """The pending items, reordered so that functions of the same nesting depth are adjacent."""
     functions = {each.column for each in pending if isinstance(each.question, EachRow)}
     if len(functions) < 2:
         return pending
@@ -107,7 +107,7 @@ def _with_rows(node: plan.QueryNode, calls: Sequence[tuple[EachRow, PlanColumn]]
 
 
 def parted(pending: Sequence[Pending], wanted: Set[PlanColumn]) -> tuple[list[Pending], list[Pending]]:
-    """The sub-queries that are needed for the wanted columns, directly or by each other, and the rest."""
+    """Split the sub-queries into those that the wanted columns need, directly or indirectly, and the rest."""
     first: list[Pending] = []
     wanted = set(wanted)
     for each in reversed(pending):
@@ -121,7 +121,7 @@ def parted(pending: Sequence[Pending], wanted: Set[PlanColumn]) -> tuple[list[Pe
 def value_rows(
     rows: Sequence[tuple[tuple[Expression, ...], Sequence[Pending]]], columns: tuple[PlanColumn, ...], ids: ColumnIds
 ) -> plan.QueryNode:
-    """The plan of VALUES, from each row with the sub-queries in it. Rows with sub-queries become a UNION ALL."""
+    """The plan of VALUES. Each row comes with its sub-queries. Rows with sub-queries become a UNION ALL."""
     if not any(pending for _, pending in rows):
         return plan.ValueRows(tuple(row for row, _ in rows), columns)
     if len(rows) == 1:

@@ -43,11 +43,11 @@ class SubqueryResults:
         self._conditional = False
 
     def share_with(self, other: SubqueryResults) -> None:
-        """From now on, both know the same sub-queries."""
+        """Share the known sub-queries with `other` from now on."""
         self._known = other._known
 
     def keep_only(self, kept: Collection[Expression]) -> None:
-        """Forget all other results. If a sub-query occurs again, it gets a new column."""
+        """Forget all results except `kept`. A forgotten sub-query gets a new column if it occurs again."""
         self._known = {key: result for key, result in self._known.items() if result in kept}
 
     def take_pending(self) -> list[Pending]:
@@ -56,7 +56,7 @@ class SubqueryResults:
         return pending
 
     def reused(self, key: Hashable, create: Callable[[], Expression]) -> Expression:
-        """The value for an equal key, or a new one from `create`. Volatile sub-queries always get new ones."""
+        """The value stored for this key, or a new one from `create`. Volatile sub-queries are never reused."""
         found = self._known.get(key)
         if found is None:
             found = create()
@@ -92,7 +92,7 @@ class SubqueryResults:
         subquery: plan.QueryNode,
         position: int,
     ) -> ColumnValue:
-        """A new column for `operands symbol ANY (subquery)`, which has as many columns as there are operands."""
+        """A new column for `operands symbol ANY (subquery)`. The sub-query has one column for each operand."""
         compared = [
             self._calls.compared(symbol, operand, ColumnValue(column), position)
             for operand, column in zip(operands, subquery.columns, strict=True)
@@ -144,7 +144,7 @@ class SubqueryResults:
         """`left symbol ANY (query)`."""
         entries = left.entries if isinstance(left, ast.RowValue) else (left,)
         if len(entries) > 1 and symbol != "=":
-            raise FeatureNotSupportedError("only = ANY and <> ALL of row values are supported", position=position)
+            raise FeatureNotSupportedError("row values support only = ANY and <> ALL", position=position)
         bound = [binder.bind(entry) for entry in entries]
         subquery = binder.subquery(query)
         if len(subquery.columns) != len(bound):
@@ -156,7 +156,7 @@ class SubqueryResults:
         """The column for the values of a function that returns rows. Each value makes a row."""
         if self._conditional:
             raise FeatureNotSupportedError(
-                "set-returning functions are not allowed where they may not be evaluated, as in CASE", position=position
+                "set-returning functions are not allowed in conditional expressions such as CASE", position=position
             )
         if call.type is RECORD:
             raise FeatureNotSupportedError(
@@ -171,10 +171,7 @@ class SubqueryResults:
 
     @contextmanager
     def conditionally(self) -> Iterator[None]:
-        """The sub-queries of this block run only for some rows, as in a CASE.
-
-        So they must not raise errors for the others.
-        """
+        """Sub-queries bound in this block apply only to some rows, as in a CASE, and must not fail for the others."""
         before, self._conditional = self._conditional, True
         try:
             yield

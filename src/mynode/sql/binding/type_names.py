@@ -15,7 +15,7 @@ from mynode.sql.syntax.tokens import tokenize
 
 
 def with_type_names(text: str, new_name: Callable[[ast.TypeName], str | None], *, is_query: bool = False) -> str:
-    """The expression or query with other names of types. `new_name` returns None for those that stay."""
+    """The expression or query with its type names replaced. `new_name` returns None to keep a name."""
     tree = parse_stored_query(text) if is_query else parse_stored_expression(text)
     names = {
         node.position: new for node in ast.walk(tree) if isinstance(node, ast.TypeName) and (new := new_name(node))
@@ -29,7 +29,7 @@ def with_type_names(text: str, new_name: Callable[[ast.TypeName], str | None], *
 
 
 def for_storing(text: str, *, is_query: bool = False) -> str:
-    """The text with the schemas of its types."""
+    """The text with its type names qualified by their schemas."""
 
     def full_name(name: ast.TypeName) -> str | None:
         found = user_type_with_schema(name)

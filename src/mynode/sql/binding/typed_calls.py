@@ -1,4 +1,4 @@
-"""Chooses the function for each operator or call by the types of its operands, and casts these where necessary.
+"""Chooses the function for each operator or call by the types of its operands, and casts them where necessary.
 
 For example, `a + 1.5` with an INTEGER column `a` becomes `a::numeric + 1.5`.
 """
@@ -30,9 +30,9 @@ from mynode.values.types import (
 
 
 class TypedCalls:
-    """Makes the calls of one statement. Constants and parameters without a type get the one that the call requires.
+    """Binds the calls of one statement. Constants and parameters without a type get the one that the call requires.
 
-    The arguments `positions` are those of the operands, for errors; 0 is none. All methods raise
+    `positions` gives each operand's position in the text, for errors; 0 means unknown. All methods raise
     `UndefinedFunctionError`, `AmbiguousFunctionError` or `DatatypeMismatchError`.
     """
 
@@ -98,7 +98,7 @@ class TypedCalls:
 
     def coerced(self, expression: Expression, wanted: SqlType, level: CastLevel, position: int) -> Expression:
         """The expression cast to a type. The cast exists if the function was chosen for this type, so this fails only
-        for a parameter that has already another type.
+        for a parameter that already has another type.
         """
         if wanted in (ANY, ANY_ARRAY):
             plain = TEXT if wanted is ANY else TEXT_ARRAY

@@ -52,11 +52,11 @@ class Windows:
     """The windows of one SELECT.
 
     Args:
-        binder: that of the select list.
-        named: those of the WINDOW clause. They are bound at once, so that their errors are found.
+        binder: the select list's binder.
+        named: the windows of the WINDOW clause. They are bound at once, so that their errors are found.
 
     Attributes:
-        refusal: why no window function is allowed here: we are within another one. Otherwise None.
+        refusal: the error message while window functions are not allowed, as inside another window function.
     """
 
     __slots__ = ("_binder", "_calls", "_named", "_parameters", "refusal")
@@ -73,7 +73,7 @@ class Windows:
             self._named[each.name.name] = self._bound(each.window, is_named=True)
 
     def call(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> WindowCall:
-        """The call of a window function, or of an aggregate as one."""
+        """The call of a window function, or of an aggregate with OVER."""
         if self.refusal is not None:
             raise WindowingError(self.refusal, position=node.position)
         for is_given, what in ((node.distinct, "DISTINCT"), (node.order_by, "aggregate ORDER BY")):
@@ -159,7 +159,7 @@ class Windows:
         return _BoundWindow(Window(partition, order), frame)
 
     def _frame(self, node: ast.Frame, order: Sequence[SortKey], position: int) -> Frame:
-        """The frame of a window with this order. `position` is that of the window."""
+        """The frame of a window with this order. `position` is the window's position."""
         if node.mode is ast.FrameMode.GROUPS and not order:
             raise WindowingError("GROUPS mode requires an ORDER BY clause", position=position)
         start, end = (
@@ -184,7 +184,7 @@ class Windows:
         return offset
 
     def _range_offset(self, node: ast.Expression, order: Sequence[SortKey], position: int) -> Expression:
-        """The offset of a RANGE with the type that fits that of the value in ORDER BY."""
+        """The offset of a RANGE, cast to the type that suits the ORDER BY value."""
         if len(order) != 1:
             raise WindowingError(
                 "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column", position=position
@@ -208,7 +208,7 @@ class Windows:
 
 
 def _check_refinement(name: ast.Identifier, base: _BoundWindow, node: ast.Window, *, is_plain: bool) -> None:
-    """Check that a window changes nothing that the one with this name already says. Raises `WindowingError`.
+    """Check that a window overrides no clause of the named window it builds on. Raises `WindowingError`.
 
     Args:
         is_plain: it is just `OVER (name)`.

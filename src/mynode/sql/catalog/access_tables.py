@@ -36,8 +36,8 @@ _HIDDEN: Final = "********"
 
 
 def access_list(on: Object, objects: CatalogObjects) -> Value:
-    """The privileges on an object as PostgreSQL writes them: `{ada=arwdDxt/ada,bob=r/ada}`; NULL if it has only those
-    that every such object has.
+    """The privileges on an object as PostgreSQL writes them: `{ada=arwdDxt/ada,bob=r/ada}`; NULL if it has only the
+    default privileges.
     """
     if on.grants == (Database().grants if isinstance(on, Database) else ()):
         return None

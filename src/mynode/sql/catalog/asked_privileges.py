@@ -1,4 +1,4 @@
-"""Answers `has_table_privilege`, `pg_has_role` and their relatives."""
+"""Implements `has_table_privilege`, `pg_has_role` and related functions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _OPTIONS: Final = (" WITH GRANT OPTION", " WITH ADMIN OPTION")
 def has_any_privilege(
     objects: CatalogObjects, kind: str, user: int | str | None, named: int | str | Relation | None, privileges: str
 ) -> bool | None:
-    """See `CatalogFacts.has_privilege`. A relation is given as such, or as None if it does not exist."""
+    """See `CatalogFacts.has_privilege`. A relation is passed already resolved, or as None if it does not exist."""
     catalog = objects.catalog
     role = current_role(catalog) if user is None else _role(objects, user)
     if role is None:
@@ -72,7 +72,7 @@ def _object(objects: CatalogObjects, kind: str, named: int | str | Relation | No
 
 
 def _schema(objects: CatalogObjects, named: int | str) -> Schema | None:
-    """The schema. Those of system tables are like `public`: everybody may use them."""
+    """The schema. System schemas are like `public`: everybody may use them."""
     schemas = objects.catalog.schemas
     if isinstance(named, str):
         if named not in objects.schemas:

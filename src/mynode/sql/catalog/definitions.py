@@ -1,4 +1,4 @@
-"""Indexes and constraints as SQL text. It is exactly that of PostgreSQL, because some clients parse it."""
+"""Indexes and constraints as SQL text, exactly as PostgreSQL prints it, because some clients parse it."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     """The CREATE INDEX statement of an index; or the text of one of its columns, by its number from 1."""
     table, index = relation.of, relation.index
     if not isinstance(table, Table) or index is None:
-        unreachable(f"{relation.name} is no index")
+        unreachable(f"{relation.name} is not an index")
     if column:
         keys = _keys(table, index, pretty=pretty)
         return keys[column - 1] if 0 < column <= len(keys) else ""

@@ -32,7 +32,7 @@ _NAMED: Final = {REGNAMESPACE: ("pg_catalog.pg_namespace", 1), REGROLE: ("pg_cat
 
 
 class CatalogFacts:
-    """Facts about objects in the catalog. An oid without an object returns None."""
+    """Facts about objects in the catalog. Methods return None for an unknown oid."""
 
     __slots__ = ("_objects", "_transaction")
 
@@ -180,7 +180,7 @@ class CatalogFacts:
         return sum(map(self._size, prefixes))
 
     def _size(self, prefix: bytes) -> int:
-        """About how many bytes the records with this prefix have. The first ones are a sample for all."""
+        """The approximate size in bytes of the records with this prefix, extrapolated from the first few."""
         view = self._transaction.view
         sample = list(islice(view.scan(prefix, prefix + ABOVE), _SAMPLED))
         if not sample:

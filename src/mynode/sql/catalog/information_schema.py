@@ -100,7 +100,7 @@ _PRECISIONS: Final[Mapping[SqlType, Row]] = {
     REAL: (24, 2, None),
     FLOAT: (53, 2, None),
 }
-"""Digits, of what radix, and behind the point."""
+"""The precision, radix and scale of each numeric type."""
 _MICROSECONDS: Final = 6
 
 
@@ -235,7 +235,7 @@ def _check_rows(catalog: Catalog) -> Iterator[Row]:
             yield (*_of(catalog, constraint.key), constraint.condition)
 
 
-# --- all of them -----------------------------------------------------------------------------------------------------
+# --- the list of tables ----------------------------------------------------------------------------------------------
 
 _TABLE: Final = "table_catalog table_schema table_name"
 _CONSTRAINT: Final = "constraint_catalog constraint_schema constraint_name"

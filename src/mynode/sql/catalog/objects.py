@@ -4,11 +4,11 @@ An oid is the same on every node, and stays the same as long as the object has i
 
 | oid                     | object |
 |-------------------------|--------|
-| below 16,384            | what PostgreSQL has itself, with the oid that it has there |
+| below 16,384            | built-in objects, with PostgreSQL's oids |
 | from 16,384             | tables, indexes, sequences and schemas: their ids, which are never used again |
-| from 2 ** 30 to 2 ** 31 | what has no id: views, primary keys, constraints, defaults. A checksum of what it is |
+| from 2 ** 30 to 2 ** 31 | views, primary keys, constraints and defaults, which have no id: a checksum |
 
-Two checksums may be equal. Then the object that comes first in the alphabet has the number, the other the next one.
+If two checksums collide, the object that sorts first keeps the number, and the other takes the next.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class Constraint:
 
     Attributes:
         kind: `p` for a primary key, `u` for UNIQUE, `f` for a foreign key, `c` for CHECK.
-        index: the oid of its index; for a foreign key, of the one that makes the referenced columns unique; 0 for none.
+        index: the oid of its index; for a foreign key, the unique index on the referenced columns; 0 for none.
     """
 
     oid: int
@@ -119,17 +119,17 @@ class CatalogObjects:
         return found
 
     def role_name(self, oid: int) -> str:
-        """The name of a role. One that does not exist gets the name that PostgreSQL gives it."""
+        """The name of a role, or PostgreSQL's placeholder for an unknown oid."""
         names = self.kept("roles", lambda: {role.id: role.name for role in self.catalog.roles.values()})
         return names.get(oid, f"unknown (OID={oid})")
 
     def relation(self, schema: str | None, name: str) -> Relation | None:
-        """The relation with this name. Without a schema, it is searched on the session's search path."""
+        """The relation with this name. Without a schema, it is looked up on the session's search path."""
         schemas = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
         return next((found for searched in schemas if (found := self._by_name.get((searched, name)))), None)
 
     def is_visible(self, relation: Relation) -> bool:
-        """Whether the relation's name means this relation if it is written without its schema."""
+        """Whether the relation's unqualified name resolves to this relation."""
         return self.relation(None, relation.name) is relation
 
     def oid_of(self, key: RelationKey) -> int:

@@ -258,7 +258,7 @@ def _sequence_texts(objects: CatalogObjects) -> Iterator[Row]:
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     """A sequence depends on the column that owns it. A default depends on its column, and on its sequence.
 
-    A domain depends on its type, so that pg_dump writes that first.
+    A domain depends on its type, so that pg_dump writes the type first.
     """
     for _, one in user_types(objects.catalog):
         if one.is_domain:

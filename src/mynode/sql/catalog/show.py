@@ -60,7 +60,7 @@ def show_view_columns(columns: Sequence[PlanColumn], ids: ColumnIds) -> plan.Sel
 
 
 def _described(described: Iterable[tuple[str, SqlType, bool, int | None]], ids: ColumnIds) -> plan.Select:
-    """The rows for these names, types, whether the column can be NULL, and positions in the primary key."""
+    """The result rows for columns given as (name, type, nullable, position in the primary key)."""
     rows = tuple(
         (Constant(name, TEXT), Constant(type_.name, TEXT), Constant(nullable, BOOLEAN), Constant(key_position, INTEGER))
         for name, type_, nullable, key_position in described

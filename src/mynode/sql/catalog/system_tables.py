@@ -41,7 +41,7 @@ class SystemColumn:
 
     @property
     def filler(self) -> Value:
-        """The value for rows that say nothing about this column."""
+        """The value of this column in rows that do not provide one."""
         if not self.not_null:
             return None
         if self.type is BOOLEAN:

@@ -33,7 +33,7 @@ from mynode.values.types import Row, Value
 STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
 LIVE_TABLES: Final = frozenset((SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity"))
-"""Their rows come from the running node, not from the catalog."""
+"""The tables whose rows come from the running node, not from the catalog."""
 FILLINGS: Final = {**INFORMATION_TABLES, **FIXED_TABLES, **RELATION_TABLES, **ACCESS_TABLES}
 
 

@@ -116,7 +116,7 @@ def facts_of(type_: SqlType) -> TypeFacts:
 
 
 def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
-    """The rows of `pg_type` for these types, or for all that PostgreSQL has itself."""
+    """The rows of `pg_type` for these types, or for all built-in types."""
     for facts in map(facts_of, types) if types else type_facts().values():
         type_ = facts.type
         element = 0 if type_.element is None else type_.element.oid

@@ -12,12 +12,12 @@ from mynode.values.types import Row, array_of
 
 
 def user_types(catalog: Catalog) -> Iterator[tuple[Schema, UserType]]:
-    """All of them, each with its schema."""
+    """All enumerated types and domains, each with its schema."""
     return ((schema, one) for _, schema in sorted(catalog.schemas.items()) for one in schema.types)
 
 
 def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
-    """Their rows of `pg_type`."""
+    """The rows of `pg_type` for enumerated types and domains."""
     for schema, one in user_types(objects.catalog):
         place = objects.schemas[schema.name], one.owner
         row, of_array = type_rows((one.type, array_of(one.type) or one.type))

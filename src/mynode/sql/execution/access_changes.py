@@ -68,7 +68,7 @@ def change_access(statement: ast.AccessChange) -> Execute:
 
 
 class _AccessChange:
-    """One statement."""
+    """The execution of one statement."""
 
     def __init__(self, context: ExecutionContext) -> None:
         self._transaction = context.transaction
@@ -183,7 +183,7 @@ class _AccessChange:
         return has_privilege(self._catalog, self._me, counted, privilege, may_pass_on=True)
 
     def _member(self, name: ast.Identifier) -> Role:
-        """A role whose objects the current one may change. Raises `InsufficientPrivilegeError`."""
+        """Look up a role whose objects the current role may change. Raises `InsufficientPrivilegeError`."""
         role = role_named(self._catalog, name)
         if not is_member(self._catalog, self._me, role):
             raise InsufficientPrivilegeError(f'permission denied to change objects of role "{role.name}"')

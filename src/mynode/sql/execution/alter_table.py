@@ -52,8 +52,10 @@ _MOST_ROWS: Final = MAX_WRITES_BYTES // ROW_PREFIX_BYTES
 
 
 def alter_table(node: plan.AlterTable) -> Execute:
-    """The execution raises `CheckViolationError`, `NotNullViolationError`, `ForeignKeyViolationError`,
-    `UniqueViolationError`, or `ProgramLimitExceededError` for a table with too many rows to give it a key or index.
+    """ALTER TABLE.
+
+    The execution raises `CheckViolationError`, `NotNullViolationError`, `ForeignKeyViolationError`,
+    `UniqueViolationError`, or `ProgramLimitExceededError` if the table has too many rows to add a key or index.
     """
     before, after = node.table, node.alteration
     if before is None or after is None:
@@ -168,7 +170,7 @@ def _rewriting(
         except ProgramLimitExceededError as error:
             raise ProgramLimitExceededError(
                 f'table "{table.name}" is too large to be rewritten in one transaction: {error.message}',
-                hint="Copy its rows, a part at a time, to a new table, and rename that.",
+                hint="Copy its rows to a new table in batches, then rename the new table.",
             ) from None
 
     return rewrite

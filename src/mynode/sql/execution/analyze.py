@@ -32,7 +32,7 @@ def measured(source: Batches, node: plan.QueryNode) -> Batches:
 
 
 def analyzed(execute: Execute, node: plan.Explain) -> Execute:
-    """Runs the statement to its end, including its writes, and returns the plan with the measures."""
+    """Runs the statement to its end, including its writes, and returns the plan with the measurements."""
 
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction

@@ -176,7 +176,7 @@ class Builder:
     def insert_all(self, node: plan.Plan) -> Callable[[Sequence[Row]], Execute] | None:
         """For an INSERT of one row of VALUES: a function that executes it for many rows of parameters at once.
 
-        None for statements whose result could differ from as many executions, one after another.
+        None if the result could differ from executing the statement once for each row.
         """
         match node:
             case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, returning=None):
@@ -249,7 +249,7 @@ class Builder:
         return self._measured(node)
 
     def _sources(self, node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
-        """The nodes whose operators the operator of this node uses."""
+        """The nodes whose operators feed this node's operator."""
         if not isinstance(node, plan.Project):
             return inputs(node)
         source = _below_filter(node.input)[0]
@@ -478,7 +478,7 @@ class Builder:
 
 
 def _groups_without_rows(node: plan.Aggregation) -> list[Row]:
-    """The keys of groups that exist even if there are no rows: those of `()`, the empty grouping set."""
+    """The keys of the empty grouping sets `()`, whose groups exist even if there are no rows."""
     if not node.more_keys:
         return [] if node.keys else [()]
     return [
@@ -550,7 +550,7 @@ def _computed(node: plan.Filter | plan.Project) -> RowsFunction:
 
 
 def _reads_at_once(node: plan.QueryNode) -> bool:
-    """Whether the query never sees writes after its first row. A single scan does not, but look-ups by an index do."""
+    """Whether the query is unaffected by writes after its first row. A single scan is; index look-ups are not."""
     match node:
         case plan.Filter() | plan.Project() | plan.Limit():
             return _reads_at_once(node.input)
@@ -586,6 +586,6 @@ def _is_repeatable(subquery: plan.QueryNode, used: Set[PlanColumn]) -> bool:
 
 
 def _shown(key: RelationKey) -> Row:
-    """The name of a relation for SHOW TABLES: with its schema, unless this is on the search path."""
+    """The name of a relation for SHOW TABLES, qualified unless its schema is on the search path."""
     schema, name = schema_of(key), name_of(key)
     return (name if schema in search_path() else f"{schema}.{name}",)

@@ -158,7 +158,7 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
 def once_each(source: Batches, key_place: int, *, in_merge: bool = False) -> Batches:
     """The first row with each key. A row of the table can appear several times if it is joined with others.
 
-    In a MERGE, it raises `CardinalityError` then.
+    In a MERGE, a repeated key raises `CardinalityError`.
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:

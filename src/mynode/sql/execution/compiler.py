@@ -41,18 +41,18 @@ RowsFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Row]]
 Accumulate: TypeAlias = Callable[
     [Sequence[Row], Context, Callable[[Row], "list[Any] | None"], Callable[[Row], "list[Any]"]], None
 ]
-"""Adds a batch of rows to the aggregates of their groups. Gets two functions that return the states of a group by its
-key:
-one finds a group, the other creates it."""
+"""Adds a batch of rows to the aggregates of their groups. Takes two functions that return the states of a group by its
+key: one finds a group, the other creates it.
+"""
 
 KeysFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Any]]
 """Computes a key for each row of a batch. Rows with equal values have equal keys; the key None matches no other key."""
 
 PairsFunction: TypeAlias = Callable[[Iterable[tuple[Row, Sequence[Row] | None]], Context], list[Row]]
-"""Computes new rows from pairs: it gets rows, each with a list of its partners, or None."""
+"""Computes result rows from left rows, each given with the list of its partners or with None."""
 
 _LONG_KEY: Final = 1_024
-"""Texts and bytes from this length on are compared by `LongKey`, which can pause."""
+"""Texts and bytes of at least this length are compared by `LongKey`, which can pause."""
 
 _SHORT_LOOP_CHARS: Final = 300
 """A loop of this length without calls takes less than a microsecond for each row."""
@@ -65,7 +65,7 @@ class Compiler:
         self._source = PythonSource(columns, partners)
 
     def rows(self, condition: Expression | None, values: Sequence[Expression] | None) -> RowsFunction:
-        """A filter and a projection. None means no condition, or rows that stay as they are."""
+        """A filter and a projection. Either can be None."""
         row = "r" if values is None else self._source.row(values)
         test = "" if condition is None else f" if {self._source.test(condition, True)}"
         return self._source.function(
@@ -100,9 +100,9 @@ class Compiler:
     def known_values(
         self, value: Expression, condition: Expression | None = None, second: Expression | None = None
     ) -> Callable[[Sequence[Row], Context], list[Value]]:
-        """The values for an aggregate: those that are not NULL, of the rows for which the condition is TRUE.
+        """The non-NULL inputs of an aggregate, from the rows for which the condition is TRUE.
 
-        With a second expression, they are pairs.
+        With a second expression, each input is a pair.
         """
         test = "" if condition is None else f" if {self._source.test(condition, True)}"
         parts: list[str] = []
@@ -141,7 +141,7 @@ class Compiler:
         )
 
     def _loop(self, source: str, values: Sequence[Expression]) -> str:
-        """The iterable of a loop with this source, for thousands of rows, that hashes or compares these values."""
+        """The iterable for a loop that runs `source` on thousands of rows and hashes or compares these values."""
         is_fast = len(source) < _SHORT_LOOP_CHARS and all(value.type in SHORT_TYPES for value in values)
         return self._source.batch() if is_fast else "with_pauses(rows)"
 
@@ -205,7 +205,7 @@ class Compiler:
         return self._source.is_identity(values)
 
     def sort_keys(self, value: Expression, nulls_are: int) -> KeysFunction:
-        """The sort key of each row. NULLs are least for -1, greatest for 1."""
+        """The sort key of each row. NULLs sort first if `nulls_are` is -1, and last if it is 1."""
         if not is_comparable(value.type):
             raise UndefinedFunctionError(
                 f"could not identify an ordering operator for type {value.type}",

@@ -40,7 +40,7 @@ class Memory:
 
     @property
     def little_bytes(self) -> int:
-        """How many bytes an operator can hold for a while without needing them."""
+        """How many bytes an operator may use for optional, temporary data."""
         return MAX_QUERY_BYTES // 64
 
     @contextmanager
@@ -75,7 +75,7 @@ class Memory:
         return size
 
     def release(self, size_bytes: int) -> None:
-        """The memory is free again."""
+        """Stop counting memory that `keep` counted."""
         self.held_bytes -= size_bytes
 
 
@@ -87,15 +87,15 @@ class ExecutionContext:
         parameters: the values of the statement's parameters.
         now: the time when the transaction began, in UTC; for `now()`, and for the ids of rows without a primary key.
         random: for `random()`.
-        clock: returns the current time for `clock_timestamp()`; None: it is always `now`.
+        clock: returns the current time for `clock_timestamp()`; if None, it is always `now`.
         memory: counts the memory of the operators.
         outer: the values of the outer row, by the ids of its columns, for sub-queries that run for each row.
         before: the transaction as it was before the statement, for sub-queries in RETURNING.
-        unsettled: checks of foreign keys that wait for the end of the whole statement; None: they run at once.
+        unsettled: checks of foreign keys that wait for the end of the whole statement; if None, they run at once.
         numbers: for identity columns.
         kept: data that operators keep from one run to the next; each operator uses its own key.
         held: the lists and dicts of rows in `kept`, which are emptied when the statement is done.
-        measures: for EXPLAIN ANALYZE, the measures of the plan's nodes, by their `id()`.
+        measures: for EXPLAIN ANALYZE, the measurements of the plan's nodes, by their `id()`.
         stopwatch: for EXPLAIN ANALYZE, returns a time in seconds.
         settings: the session's settings, for `current_setting` and `set_config`.
         deferral: the deferred constraints of a transaction that continues after the statement.
@@ -172,7 +172,7 @@ def in_batches(rows: Sequence[Row]) -> Iterator[list[Row]]:
 
 
 def typed_if_deep(execute: Execute) -> Execute:
-    """A statement with so many operators that it can exceed Python's recursion limit. Then it raises a typed error."""
+    """Wrap a statement whose operators may exceed Python's recursion limit, so that it raises a typed error."""
 
     def run(context: ExecutionContext) -> Execution:
         try:
@@ -184,7 +184,7 @@ def typed_if_deep(execute: Execute) -> Execute:
 
 
 def letting_go(execute: Execute) -> Execute:
-    """A statement whose operators keep rows from one run to the next. It frees them when it is done."""
+    """Wrap a statement whose operators keep rows between runs, so that the rows are freed when it ends."""
 
     def run(context: ExecutionContext) -> Execution:
         try:

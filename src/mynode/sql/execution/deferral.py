@@ -50,11 +50,13 @@ class Deferral:
         return self._named.get(foreign_key.name, usual)
 
     def note(self, reference: Reference, values: Row) -> None:
-        """Note that rows refer by these values to a missing row."""
+        """Note that these referenced values have no row."""
         self._notes.setdefault((reference.child.table.key, reference.foreign_key.name), set()).add(values)
 
     def set(self, names: tuple[str, ...] | None, *, deferred: bool, catalog: Catalog) -> None:
-        """SET CONSTRAINTS. `names` None means all. Raises `UndefinedObjectError` or `WrongObjectTypeError`."""
+        """SET CONSTRAINTS. If `names` is None, it applies to all. Raises `UndefinedObjectError` or
+        `WrongObjectTypeError`.
+        """
         if names is None:
             self._all, self._named = deferred, {}
             return
@@ -67,7 +69,7 @@ class Deferral:
             self._named[name] = deferred
 
     def check(self, transaction: Transaction, catalog: Catalog, *, at_end: bool) -> None:
-        """Check the notes: all of them at the end of the transaction, before it only those of immediate constraints.
+        """Check the notes of immediate constraints, or all notes at the end of the transaction.
 
         Raises `ForeignKeyViolationError`.
         """

@@ -32,7 +32,7 @@ from mynode.values.restrictions import stored_as
 from mynode.values.types import Row
 
 _Moves: TypeAlias = dict[Row, Row | None]
-"""The old values by which other rows can refer to changed rows, and the new values; None after a deletion."""
+"""Maps the old referenced values of changed rows to their new values, or to None for deleted rows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +50,7 @@ class CascadedTable:
 
 
 class ForeignKeys:
-    """The foreign keys that a statement must check, for all its executions, by the ids of tables."""
+    """The foreign keys that a statement must check, by table id. Shared by all its executions."""
 
     __slots__ = ("cascaded", "incoming", "outgoing")
 
@@ -67,7 +67,7 @@ class ForeignKeys:
                     self.incoming.setdefault(parent.table.id, []).append(reference)
 
     def begin(self, context: ExecutionContext) -> Consequences:
-        """The changes of a new execution."""
+        """Start tracking the changes of a new execution."""
         return Consequences(self, context)
 
 
@@ -148,7 +148,7 @@ class Consequences:
         self._check_references()
 
     def _deferred(self, reference: Reference, missing: Iterable[Row]) -> bool:
-        """Whether the foreign key is deferred. Then the missing parents are noted, to be checked at COMMIT."""
+        """Whether the foreign key is deferred. If so, the missing parents are noted, to be checked at COMMIT."""
         deferral = self._context.deferral
         if deferral is None or not deferral.is_deferred(reference.foreign_key):
             return False

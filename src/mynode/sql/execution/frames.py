@@ -45,7 +45,7 @@ class OrderedValue:
 
 @dataclass(frozen=True, slots=True)
 class FrameStep:
-    """The frame of a window function. It has `ordered` for a RANGE with an offset."""
+    """The frame of a window function. `ordered` is set for a RANGE with an offset."""
 
     mode: FrameMode
     start: BoundStep
@@ -68,7 +68,7 @@ def frames(frame: FrameStep, rows: Sequence[Row], peers: Sequence[int], context:
     """The frame of each row. Without an exclusion, each has one range, and its ends never move backwards.
 
     Args:
-        rows: those of a partition.
+        rows: the rows of a partition.
         peers: see `functions.windows.Partition`.
 
     Raises `NullValueNotAllowedError` or `InvalidFrameOffsetError`.
@@ -125,7 +125,7 @@ def _check_offset(offset: Any, frame: FrameStep, *, is_end: bool) -> None:
 
 
 def _each_group(groups: Iterator[int], peers: Sequence[int]) -> Iterator[int]:
-    """For each row, the first row of a group, from the numbers of these groups for each group of peers."""
+    """For each row, the first row of its target group. `groups` names the target of each group of peers."""
     return chain.from_iterable(
         repeat(peers[found], peers[number + 1] - peers[number]) for number, found in enumerate(groups)
     )
@@ -170,7 +170,7 @@ def _by_value(
             yield group + is_end
             continue
         moved = shifted(value, offset)
-        if moved != moved and value == value:  # Infinity less infinity: all numbers are within this end of the frame.
+        if moved != moved and value == value:  # Infinity minus infinity: all numbers are within this end of the frame.
             moved = type(moved)("inf" if is_end != ordered.descending else "-inf")
         limit = nan_last(moved)
         while found < last and is_before(key_of(found), limit):

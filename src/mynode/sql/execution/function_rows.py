@@ -16,7 +16,7 @@ _Call: TypeAlias = tuple[Function, Callable[[ExecutionContext], Row]]
 
 
 def function_rows(calls: Sequence[_Call], *, is_numbered: bool) -> Batches:
-    """The rows of all functions side by side. A function that has no more rows has NULLs.
+    """The rows of all functions side by side. A function that runs out of rows is padded with NULLs.
 
     Args:
         is_numbered: whether the last column is the number of the row.

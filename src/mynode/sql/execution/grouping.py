@@ -20,7 +20,7 @@ ValuesFunction: TypeAlias = Callable[[Sequence[Row], ExecutionContext], list[Val
 """Computes the values of an aggregate's argument for a batch of rows."""
 
 _GROUPED_AT_ONCE: Final = 4_096
-"""Rows that are processed without a pause, in a few milliseconds."""
+"""The number of rows processed without a pause, which takes a few milliseconds."""
 _SMALL_GROUP: Final = 32
 """If groups have fewer rows in a batch, adding rows one by one is faster than grouping the batch first."""
 _EVERY_ROW: Final[list[Value]] = [True]

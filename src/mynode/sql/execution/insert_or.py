@@ -96,10 +96,10 @@ def _changed_twice() -> CardinalityError:
 
 
 def _finder(rows: TableRows, constraints: Sequence[str], *, only_whether: bool) -> _Finder:
-    """A function that finds a row with the same values in the primary key or a unique index with one of these names.
+    """A function that finds a conflicting row in one of the named constraints (primary key or unique indexes).
 
-    With `only_whether`, it returns any bytes instead of the row's key. Then other columns of the row do not enter the
-    read set, so changes of them do not conflict.
+    With `only_whether`, it returns arbitrary bytes instead of the row's key. The row's other columns then stay out of
+    the read set, so changes to them do not conflict.
     """
     primary_key = rows.table.primary_key
     by_key = primary_key is not None and primary_key.name in constraints

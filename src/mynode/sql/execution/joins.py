@@ -24,7 +24,7 @@ from mynode.values.types import Row, Value
 
 _ALL: Final[Row] = ()
 _PAIRS_AT_ONCE: Final = 8 * ROWS_PER_BATCH
-"""The most pairs of rows that one call makes from a batch, in less than a millisecond."""
+"""The maximum number of row pairs that one call builds, which takes less than a millisecond."""
 
 
 @dataclass(frozen=True, slots=True)

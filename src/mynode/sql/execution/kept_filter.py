@@ -18,7 +18,7 @@ from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
 from mynode.values.types import Row
 
 _ONLY_KEY: Final = ()
-"""The key of all rows if the condition has no equality."""
+"""The key that all rows share if the condition has no equality."""
 
 _Table: TypeAlias = dict[Any, list[Row]]
 
@@ -72,7 +72,7 @@ def kept_filter(source: Batches, test: RowsFunction, lookup: Lookup) -> Batches:
 
 
 def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table | _NotKept:
-    """All rows by their keys, if they fit into memory. Rows without different keys may use less of it."""
+    """All rows by key, if they fit into memory. The memory limit is lower if the rows all share one key."""
     table: _Table = {}
     rows: list[Row] = []
     context.held += (table, rows)
@@ -96,7 +96,7 @@ def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table
 
 
 def _taken_bytes(batch: list[Row], context: ExecutionContext) -> int | None:
-    """Reserve memory for the rows. Returns its size, or None if the statement does not have so much."""
+    """Reserve memory for the rows. Returns the bytes reserved, or None if the statement has too little left."""
     try:
         return context.memory.keep(batch)
     except QueryMemoryError:

@@ -104,7 +104,7 @@ def limited(source: Batches, limit_and_offset: Callable[[ExecutionContext], Row]
 def limited_with_ties(
     source: Batches, limit_and_offset: Callable[[ExecutionContext], Row], key_of: RowsFunction
 ) -> Batches:
-    """Like `limited`, but also returns the rows after the last one that have the same key."""
+    """Like `limited`, but also returns the following rows that tie with the last one."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         left, skip = map(_row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))

@@ -1,4 +1,4 @@
-"""The rows that a statement returns, in batches within the limits of rows and bytes."""
+"""Splits a statement's result into batches that respect the row and byte limits."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ class Returning:
 
 
 def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
-    """The rows in batches within the limit of rows and, approximately, that of bytes."""
+    """The rows in batches that respect the row limit and, approximately, the byte limit."""
     size = sum([rows[0][place].__sizeof__() for place in long]) if len(rows) == 1 else _size(rows, long)
     if len(rows) == 1 and size > MAX_RESULT_ROW_BYTES:
         raise ProgramLimitExceededError(

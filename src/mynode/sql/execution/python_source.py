@@ -78,15 +78,15 @@ _DEEPEST: Final = 20
 _WITH_LITERALS: Final = frozenset((type(None), bool, int, float, str, bytes))
 """The Python types whose `repr` is a literal."""
 OF_ANY_LENGTH: Final = (*TEXTS, BYTEA)
-"""Types whose values can take long to compare."""
+"""Types whose values can be slow to compare."""
 _FEW_ITEMS: Final = 8
 """For up to this many items of an IN list, comparing is faster than a look-up in a set."""
 _LONGEST_LOGICAL: Final = 32
-"""The most operands of AND, OR and COALESCE in one Python expression."""
+"""The maximum number of operands of AND, OR and COALESCE in one Python expression."""
 _LONG_SOURCE: Final = 2_048
 """Longer source becomes a function. Compiling one takes a millisecond; other statements can run in between."""
 _LONGEST_CASE: Final = 16
-"""The most branches of a CASE in one Python expression, because each of them is nested in the one before."""
+"""The maximum number of CASE branches in one Python expression, where each is nested in the one before."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,7 +152,7 @@ class PythonSource:
     # --- values -------------------------------------------------------------------------------------------------------
 
     def batch(self, *texts: str) -> str:
-        """The iterable of a loop that evaluates these texts for each row. It pauses if this can take long."""
+        """The iterable of a loop that evaluates these texts for each row. It pauses if this can be slow."""
         return "with_pauses(rows)" if self._takes_long or sum(map(len, texts)) > _SHORT_CHARS else "rows"
 
     def row(self, values: Sequence[Expression]) -> str:
@@ -230,7 +230,9 @@ class PythonSource:
         return _Code(f"({text})" if text.startswith("-") else text, nullable=value is None, simple=True)
 
     def _strict(self, arguments: Sequence[Expression], write: Callable[[list[str]], str]) -> _Code:
-        """The source that `write` returns for the arguments; but its value is None if an argument is None."""
+        """The source that `write` returns for the arguments, guarded so that its value is None if any
+        argument is None.
+        """
         operands = self._operands(arguments)
         written = write([operand.name for operand in operands])
         tests = " or ".join(f"{operand.tested} is None" for operand in operands if operand.nullable)
@@ -362,7 +364,9 @@ class PythonSource:
     # --- tests --------------------------------------------------------------------------------------------------------
 
     def test(self, expression: Expression, wanted: bool) -> str:
-        """Source that is true if the condition has the value `wanted`, and false if it has the other one or is NULL."""
+        """Source that is true if the condition has the value `wanted`, and false if it has the opposite value or is
+        NULL.
+        """
         self._depth += 1
         if self._depth > _DEEPEST:
             depth, self._depth = self._depth, 0
@@ -404,7 +408,7 @@ class PythonSource:
         applied = self._applied(call, [operand.name for operand in operands])
         tests = [f"{operand.tested} is not None" for operand in operands if operand.nullable]
         if wanted and call.function.inline == EQUALITY and len(tests) == 1:
-            applied = call.function.inline.format(*(operand.tested for operand in operands))  # None equals none
+            applied = call.function.inline.format(*(operand.tested for operand in operands))  # None equals no value
             applied, tests = self._paused(call, applied), []
         return f"({' and '.join([*tests, applied if wanted else f'not {applied}'])})"
 
@@ -452,7 +456,7 @@ class PythonSource:
 
 
 def portions(texts: Iterable[str]) -> Iterator[list[str]]:
-    """The texts in their order, in lists that have slightly more than `_LONG_SOURCE` characters."""
+    """The texts in order, grouped into lists of slightly more than `_LONG_SOURCE` characters."""
     portion: list[str] = []
     size = 0
     for text in texts:

@@ -15,8 +15,8 @@ from mynode.values.types import Row
 class FoundRows:
     """The rows that a query has found, as one value.
 
-    It equals only itself, because results of sub-queries are kept by it. They do not keep its rows, which are removed
-    after the next round.
+    It compares by identity, because it is part of the cache key of sub-query results. Its rows are removed after the
+    next round, so the cache does not keep them alive.
     """
 
     rows: list[Row] = field(default_factory=list)
@@ -26,10 +26,10 @@ class FoundRows:
 
 
 def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunction | None) -> Batches:
-    """The rows of `first`, and then those of `following`, again and again while there are any.
+    """The rows of `first`, then the rows of `following`, which is repeated until it returns none.
 
-    Only the last rows are kept; with a key, all different rows. So an endless recursion does not need endless memory.
-    It ends when the caller stops reading, or at the statement's deadline.
+    Only the last round's rows are kept (with a key, all distinct rows). So an endless recursion does not need endless
+    memory. It ends when the caller stops reading, or at the statement's deadline.
 
     Args:
         last: the id of the outer column with which `following` reads the last rows.
@@ -52,7 +52,8 @@ def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunctio
                         counted += context.memory.keep(new)
                         found.rows += new
                         yield new
-                        context.outer[last] = (known,)  # Whoever took the rows may have run this recursion once more.
+                        # The consumer may have run this recursion again in the meantime.
+                        context.outer[last] = (known,)
                     context.memory.release(held)
                     held, counted = counted, 0
                     if not found.rows:

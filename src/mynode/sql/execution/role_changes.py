@@ -52,10 +52,10 @@ def change_role(context: ExecutionContext, statement: ast.RoleChange) -> Complet
 
 
 class _RoleChange:
-    """One statement.
+    """The execution of one statement.
 
     Attributes:
-        roles: as the statement has changed them so far.
+        roles: the roles as the statement has changed them so far.
         me: the role that runs it.
     """
 
@@ -141,7 +141,7 @@ class _RoleChange:
             self._put(replace(member, member_of=kept))
         return Completion("REVOKE ROLE" if statement.revokes else "GRANT ROLE", -1)
 
-    # --- parts of these -----------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _named(self, name: ast.Identifier) -> Role:
         return self.roles[role_named(replace(self.catalog, roles=self.roles), name).name]
@@ -156,7 +156,8 @@ class _RoleChange:
             is_changed = given.get(option, getattr(role, option)) != getattr(role, option)
             if is_changed and not (self.me.is_superuser or getattr(self.me, option)):
                 raise InsufficientPrivilegeError(
-                    f"permission denied to change the {word} attribute", hint="Only a role that has it may do this."
+                    f"permission denied to change the {word} attribute",
+                    hint="Only roles that have this attribute may change it.",
                 )
         if role.id == SUPERUSER_ID and not (given.get("is_superuser", True) and given.get("can_login", True)):
             self._check_not_required(role, "restrict")
@@ -169,7 +170,7 @@ class _RoleChange:
         return replace(role, **given)
 
     def _verifier(self, password: str) -> str | None:
-        """What is stored of a password. It can be a verifier already: psql's `\\password` never sends the password."""
+        """The verifier to store for a password. The input may already be a verifier, as sent by psql's `\\password`."""
         if not password:
             return None
         verifier = Verifier.parse(password) or Verifier.of(password, self._context.random.randbytes(SALT_BYTES))
@@ -200,7 +201,7 @@ class _RoleChange:
         admins = {each.role for each in mine if each.is_admin}
         if role.is_superuser or (needs_attribute and not self.me.creates_roles) or role.id not in admins:
             raise InsufficientPrivilegeError(
-                message, hint="This needs the CREATEROLE attribute, and the role with the admin option."
+                message, hint="This needs the CREATEROLE attribute and the ADMIN option on the role."
             )
 
     def _check_new(self, name: ast.Identifier) -> None:

@@ -97,7 +97,7 @@ _WORTH_PICKING: Final = 16
 
 
 NO_BRANCH: Final = object()
-"""The result of some branches of a CASE if none of their conditions is TRUE."""
+"""The result of a group of CASE branches if none of their conditions is TRUE."""
 
 
 def first_branch(functions: Sequence[Callable[..., Any]], *arguments: object) -> Any:
@@ -136,7 +136,7 @@ def reached(value: Value | Deferred) -> Value:
 
 
 def canonical(value: Value) -> Value:
-    """The value, but always the same object for NaN. So dicts and sets find it, because they compare identity first."""
+    """The value, with every NaN replaced by one shared object, which dicts and sets then find by identity."""
     return value if value == value else NAN if isinstance(value, Decimal) else math.nan
 
 

@@ -20,7 +20,7 @@ Limits: TypeAlias = Callable[[ExecutionContext], KeyLimits]
 Keys: TypeAlias = Callable[[ExecutionContext], Sequence[Row]]
 
 _FIRST_STEP: Final = 16
-"""Rows of the first batch. Each batch is twice as large as the one before it, so that a LIMIT reads few unused rows."""
+"""The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -46,7 +46,7 @@ from mynode.values.types import enum_type
 
 
 def when_settled(execute: Execute) -> Execute:
-    """A statement that changes the schema. It raises `ObjectInUseError` if a deferred constraint is not checked yet."""
+    """Wrap a schema change so that it raises `ObjectInUseError` while a deferred constraint is unchecked."""
 
     def run(context: ExecutionContext) -> Execution:
         if context.deferral is not None:
@@ -93,7 +93,7 @@ def change_catalog(node: plan.CatalogChange) -> Execute:
 
 
 def create_table(node: plan.CreateTable) -> Execute:
-    """The execution raises `DuplicateTableError`."""
+    """CREATE TABLE. The execution raises `DuplicateTableError`."""
 
     def run(context: ExecutionContext) -> Completion:
         try:
@@ -107,7 +107,7 @@ def create_table(node: plan.CreateTable) -> Execute:
 
 
 def create_table_as(node: plan.CreateTableAs, source: Batches) -> Execute:
-    """The execution raises `DuplicateTableError`, and the errors of the source."""
+    """CREATE TABLE AS. The execution raises `DuplicateTableError`, and the errors of the source."""
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
@@ -178,7 +178,7 @@ def _move(transaction: Transaction, node: plan.Move) -> None:
 
 
 def _with_oids(transaction: Transaction, new: UserType) -> UserType:
-    """A new type with its oid. An enumerated type gets another one for its arrays."""
+    """A new type with its oid. An enumerated type gets a second oid for its array type."""
     if new.is_domain:
         return replace(new, id=FIRST_OID + new_id(transaction))
     oid, array_oid = (FIRST_OID + new_id(transaction) for _ in range(2))
@@ -209,7 +209,7 @@ def change_types(node: plan.ChangeTypes) -> Execute:
 
 
 def create_sequence(node: plan.CreateSequence) -> Execute:
-    """The execution raises `DuplicateTableError`."""
+    """CREATE SEQUENCE. The execution raises `DuplicateTableError`."""
 
     def run(context: ExecutionContext) -> Completion:
         read_catalog(context.transaction)
@@ -237,7 +237,7 @@ def alter_sequence(node: plan.AlterSequence) -> Execute:
 
 
 def drop_sequences(node: plan.DropSequence) -> Execute:
-    """DROP SEQUENCE, and ALTER SEQUENCE IF EXISTS for one that does not exist."""
+    """DROP SEQUENCE, and ALTER SEQUENCE IF EXISTS on a missing sequence."""
 
     def run(context: ExecutionContext) -> Completion:
         _drop(context.transaction, plan.DropTable((), node.missing, (), node.sequences, node.altered))
@@ -285,7 +285,7 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
 
 
 def create_index(node: plan.CreateIndex) -> Execute:
-    """The execution raises `UniqueViolationError` or, for a table with many rows, `IndexTooBigError`."""
+    """CREATE INDEX. The execution raises `UniqueViolationError` or, for a table with many rows, `IndexTooBigError`."""
 
     def run(context: ExecutionContext) -> Completion:
         read_catalog(context.transaction)
@@ -317,7 +317,7 @@ def drop_indexes(node: plan.DropIndex) -> Execute:
 
 
 def create_view(node: plan.CreateView) -> Execute:
-    """The execution raises `DuplicateTableError`."""
+    """CREATE VIEW. The execution raises `DuplicateTableError`."""
 
     def run(context: ExecutionContext) -> Completion:
         put_view(context.transaction, node.view, node.replaced)
@@ -337,7 +337,9 @@ def comment_on(node: plan.CommentOn) -> Execute:
 
 
 def set_constraints(node: plan.SetConstraints) -> Execute:
-    """The execution raises `ForeignKeyViolationError` if a constraint that is now immediate is violated."""
+    """SET CONSTRAINTS. The execution raises `ForeignKeyViolationError` if a constraint that is now immediate is
+    violated.
+    """
 
     def run(context: ExecutionContext) -> Completion:
         if context.deferral is not None:

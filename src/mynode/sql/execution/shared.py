@@ -1,4 +1,4 @@
-"""Runs a query of WITH once for all its uses. Each use reads the rows that are there, and then asks for more."""
+"""Runs a WITH query once for all its uses. Each use reads the rows computed so far, then asks for more."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from mynode.values.types import Row, Value
 
 @dataclass(slots=True)
 class _Run:
-    """The only run for one outer row.
+    """The shared run for one outer row.
 
     Attributes:
         outer: the values of the outer row that the query uses.
-        rows: those that it has returned so far.
+        rows: the rows returned so far.
     """
 
     outer: list[Value]

@@ -32,7 +32,7 @@ _PIECE_ROWS: Final = 1_024
 """The intended length of a piece."""
 _MOST_LIMITS: Final = 1_024
 _SAMPLED: Final = 4
-"""The sample has so many keys for each limit."""
+"""The sample has this many keys for each limit."""
 
 
 @dataclass(frozen=True, slots=True)

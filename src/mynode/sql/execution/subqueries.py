@@ -35,7 +35,7 @@ class Asking:
     """How the rows of a sub-query become one value.
 
     Attributes:
-        most: how many rows are enough for the result; None: all rows are needed.
+        most: how many rows are enough for the result; None if all rows are needed.
         digest: computes the digest from the rows.
         conclude: computes the result from the digest and the operands.
         operands: computes the operands from rows of the outer query, such as `x` in `x IN (SELECT ...)`.
@@ -109,7 +109,7 @@ class _KnownRows:
     For example, if (1, 2) and (3, NULL) are known, then (1, 2) is TRUE, (3, 5) is NULL, and (4, 5) is FALSE.
 
     Known rows with NULLs in the same columns are in one set. To test a row against a set, only the columns in which
-    neither has a NULL are compared. For each such choice of columns, the set is reduced to them once.
+    neither has a NULL are compared. Each such projection of a set is computed once.
     """
 
     __slots__ = ("_by_nulls", "_cut")
@@ -162,7 +162,7 @@ def any_other(operand: RowsFunction, differs: Implementation) -> Asking:
 def _any_match(
     operand: RowsFunction, compare: Implementation, deciding: Callable[[list[Value]], list[Value]]
 ) -> Asking:
-    """Whether the comparison is TRUE for any value. `deciding` selects values for which it is TRUE if it is for any."""
+    """Whether the comparison is TRUE for any value. `deciding` selects the few values that need testing."""
 
     def digest(rows: list[Row]) -> _Values:
         known: list[Value] = [row[0] for row in with_pauses(rows) if row[0] is not None]

@@ -8,7 +8,7 @@ from mynode.values.types import Row
 
 
 def nothing_referred_to(reference: Reference, values: Row) -> ForeignKeyViolationError:
-    """The error for a row that refers by these values to a missing row."""
+    """The error for a row whose foreign key values match no parent row."""
     return ForeignKeyViolationError(
         f'insert or update on table "{reference.child.table.name}" violates foreign key constraint '
         f'"{reference.foreign_key.name}"',

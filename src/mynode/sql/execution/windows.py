@@ -8,10 +8,10 @@ queue of rows. It is aggregated in two parts, as if the queue consisted of two s
     frame       [10 3 | 2  8]               sum of the frame             13 + 10
 
 A new row is added to the newer part. When the older part is used up, the newer one becomes the older one, and the
-aggregates from each of its rows to its end are computed, from the end backwards. So each row costs a few steps,
-however long the frames are ("Low-Latency Sliding-Window Aggregation in Worst-Case Constant Time", Tangwongsan, Hirzel
-and Schneider, DEBS 2017, section 2). Sums of floats and the like cannot be put together without changing their last
-digits. Their frames are aggregated anew when their first row changes, as in PostgreSQL.
+aggregates from each of its rows to its end are computed, from the end backwards. So each row costs a few steps, however
+long the frames are ("Low-Latency Sliding-Window Aggregation in Worst-Case Constant Time", Tangwongsan, Hirzel and
+Schneider, DEBS 2017, section 2). Sums of floats and the like cannot be combined without changing their last digits.
+Their frames are aggregated from scratch when their first row changes, as in PostgreSQL.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class WindowStep:
 
     Attributes:
         arguments: each computes rows with one value. For an aggregate, there is only one, and its rows have all
-            arguments; those with a NULL are ignored.
+            arguments; rows with a NULL are ignored.
     """
 
     function: Aggregate | WindowFunction

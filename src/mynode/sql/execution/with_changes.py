@@ -1,7 +1,7 @@
 """Runs a statement whose WITH contains other statements that change rows.
 
-All of them read the tables as they were before. One can use the rows of RETURNING of another, and
-nothing else of what it does. Foreign keys are checked at the end.
+All of them read the tables as they were before. A statement can use another's RETURNING rows, but does not see its
+writes. Foreign keys are checked at the end.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def merged(changes: Sequence[Step]) -> Execute:
 
 
 def _finished(step: Step, context: ExecutionContext) -> tuple[list[list[Row]], Completion]:
-    """Run a change to its end. Returns the rows of RETURNING, which it has counted as memory."""
+    """Run a change to its end. Returns its RETURNING rows, which are counted against the memory limit."""
     node, execute = step
     returned: list[list[Row]] = []
     execution = execute(context)
@@ -88,8 +88,8 @@ def as_before(source: Batches, key_place: int | None, *, in_merge: bool) -> Batc
     """The rows of the source as they were before the whole statement.
 
     Args:
-        key_place: where a row has the key at which it will be changed, if it has one. A statement changes each row only
-            once, as in PostgreSQL: rows that another change has written are left out, and an error in a MERGE.
+        key_place: the position of the key of the row to change, if there is one. A statement changes each row only
+            once, as in PostgreSQL: rows that another change has written are left out, or raise an error in a MERGE.
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:

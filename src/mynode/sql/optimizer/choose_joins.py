@@ -40,9 +40,9 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import nodes, outer_columns
 
 FEW_LOOKUPS: Final = 200
-"""For up to this many rows of the left side, partners are looked up one by one at any cost."""
+"""If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
 _MUCH_SMALLER: Final = 0.5
-"""Sides are swapped only for a hash table of half the size; otherwise rows keep the order of FROM."""
+"""Sides are swapped only if that halves the hash table; otherwise rows keep the order of FROM."""
 
 
 def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
@@ -82,7 +82,7 @@ def _smaller_right(node: plan.Join) -> plan.Join:
 
 
 def _lookup(node: plan.Join, condition: Expression) -> plan.LookupJoin | None:
-    """The join by look-ups in the right side, by one path of its table or several; None if no path fits."""
+    """The join as look-ups in the right table, through one or more access paths; None if no path fits."""
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
     right: plan.QueryNode = node.right
@@ -138,7 +138,7 @@ def _catalog_lookup(
 
 
 def _is_by_key(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
-    """Whether the scan reads only the keys that the values of one row of the left side give."""
+    """Whether the keys that the scan reads are determined by the current row of the left side."""
     if isinstance(scan.access, plan.KeyRange) and not scan.access.prefix:
         return False
     return bool(outer_columns(scan) & left)
@@ -160,7 +160,7 @@ def _hashed(node: plan.Join, condition: Expression) -> plan.Join:
 def equated_sides(
     condition: Expression, left: Set[PlanColumn], right: Set[PlanColumn]
 ) -> tuple[Expression, Expression] | None:
-    """The operands of an equality between the two inputs of a join, that of the left input first.
+    """The operands of an equality between the two inputs of a join, with the left input's operand first.
 
     None if the condition is something else, or if an operand does not use the columns of exactly one input.
     """

@@ -21,7 +21,7 @@ READ: Final = 0.3
 FETCHED: Final = 2.0
 """Reading one row that an index entry leads to."""
 RUN: Final = 6.0
-"""Starting a part of the plan again, for one row of another part."""
+"""Restarting a sub-plan for one outer row."""
 HASHED: Final = 0.6
 """Putting one row into a hash table."""
 PROBED: Final = 0.5

@@ -21,21 +21,21 @@ from mynode.sql import plan
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, InList, PlanColumn, conjuncts
 
 _CATALOG_ROWS: Final = 1_000.0
-"""Rows of a system table."""
+"""The assumed number of rows in a system table."""
 _SAME_NAME: Final = 1.5
 """Rows of a system table that have the same name."""
 _SAME_OBJECT: Final = 10.0
 """Rows of a system table that refer to the same object."""
 _OBJECTS: Final = ("relid", "objid", "objoid")
-"""How the names of the columns end that refer to an object."""
+"""The name suffixes of columns that refer to an object."""
 _FUNCTION_ROWS: Final = 10.0
-"""A guess for functions in FROM, such as `generate_series(1, n)`: how many rows they return is known only then."""
+"""A guess for functions in FROM, such as `generate_series(1, n)`, whose row count is known only at run time."""
 _TURNS: Final = 10
 """A guess for WITH RECURSIVE: how often its right side runs."""
 _FILTERED: Final = 0.25
 """The share of rows that pass a condition of unknown form."""
 _RANGE: Final = 0.1
-"""The share of rows that pass one bound of a range, or an equality that no index answers; also groups per row."""
+"""The share of rows that pass one bound of a range, or an equality without an index; also groups per row."""
 _EQUAL: Final = 0.02
 """The share of rows with the same value in one column of an index."""
 _MATCHED: Final = 0.5
@@ -43,7 +43,7 @@ _MATCHED: Final = 0.5
 _ROWS_PER_VALUE: Final = 10
 """Rows that share a value of a column that is not unique, in a large table."""
 _FEWEST_VALUES: Final = 1 / _EQUAL
-"""Different values of a column that is not unique, in a small table."""
+"""The number of distinct values in a non-unique column of a small table."""
 
 
 def estimated_rows(node: plan.QueryNode) -> float:
@@ -96,7 +96,7 @@ def rows_with_value(column: PlanColumn) -> float:
 def _scanned(scan: plan.Scan) -> float:
     match scan.access:
         case plan.FullScan():
-            return scan.table_rows * prod(map(_passing_share, scan.settled))  # those of a partial index
+            return scan.table_rows * prod(map(_passing_share, scan.settled))  # the conditions of a partial index
         case plan.KeyPoints(keys, null_places):
             path = scan.path
             is_whole = path is not None and path.is_unique and len(path.columns) == len(keys[0]) and not null_places
@@ -129,9 +129,9 @@ def _joined(node: plan.Join) -> float:
 
 
 def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
-    """The share of all pairs of rows of some inputs that pass a condition of their join.
+    """The share of row pairs that pass a join condition.
 
-    With `orders.customer_id = customers.id` and 10,000 different ids, one of 10,000 pairs passes.
+    With `orders.customer_id = customers.id` and 10,000 distinct ids, one in 10,000 pairs passes.
     """
     if isinstance(condition, Call) and _is_equality(condition):
         return 1 / max(different_values(side, *nodes) for side in condition.arguments)
@@ -139,7 +139,7 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
 
 
 def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:
-    """How many different values an expression has over all rows of the tables below some nodes, before any filter."""
+    """The number of distinct values of an expression in the tables below the nodes, before any filter."""
     if not isinstance(expression, ColumnValue):
         return _FEWEST_VALUES
     column, waiting = expression.column, list(nodes)

@@ -23,7 +23,7 @@ from mynode.sql.plan.expressions import And, Call, Constant, Expression, Not, Or
 from mynode.values.types import BOOLEAN
 
 _LONGEST: Final = 100
-"""Characters or bytes of a value that a plan may hold."""
+"""The longest computed value that a plan may hold, in characters or bytes."""
 
 
 def fold_constants(node: plan.QueryNode) -> plan.QueryNode:

@@ -1,4 +1,4 @@
-"""Does an inner join before an outer join that it does not need, so that it can be ordered with the other inner joins.
+"""Moves an inner join before an outer join it does not depend on, so that it can be ordered with other inner joins.
 
     SELECT ... FROM a LEFT JOIN b ON b.id = a.b JOIN c ON c.id = a.c WHERE c.name = 'x'
 
@@ -6,10 +6,10 @@
     after:   (a JOIN c) LEFT JOIN b        can begin with the row of c, and look up the rest
 
 The rows are the same: whether a row of `a` has a partner in `c` does not depend on `b`. An outer join keeps each row of
-its left side at least once, before as after.
+its left side at least once in both plans.
 
 In the same way, a join comes before a function that runs for each row of a table: `FROM a, unnest(a.list) JOIN c ...`.
-Django asks in this way for the columns of a table's indexes, with the function in a sub-query.
+Django uses this form to list the columns of a table's indexes, with the function in a sub-query.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def _calls_for_each(node: plan.QueryNode) -> TypeGuard[plan.LookupJoin]:
 
 
 def _renamed_later(node: plan.Join, condition: Expression, left: plan.Project) -> plan.QueryNode:
-    """The join below the projection on its left side, if that only passes columns on."""
+    """Move the join below the projection on its left side, if the projection only passes columns on."""
     if not all(isinstance(value, ColumnValue) for value in left.values):
         return node
     values = dict(zip(left.columns, left.values, strict=True))

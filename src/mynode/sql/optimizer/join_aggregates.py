@@ -79,7 +79,7 @@ def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> pl
 
 
 def _equality(condition: Expression, outer: Set[PlanColumn]) -> tuple[Expression, Expression, Call] | None:
-    """The operand of an equality that uses the outer row, the operand that uses the sub-query's, and the equality."""
+    """Split an equality into (the outer row's operand, the sub-query's operand, the equality itself)."""
     match condition:
         case Call(function, (left, right)) if function.is_operator and function.name == "=":
             for of_outer, inner in ((left, right), (right, left)):

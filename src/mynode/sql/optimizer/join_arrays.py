@@ -7,9 +7,9 @@
                                               ->  Seq Scan on t
                                               ->  Function Scan on unnest($1)
 
-Later rules make it a look-up in the index for each element, unless a scan costs less. This holds only where NULL means
-the same as FALSE: `id = ANY (NULL)` is NULL, but no row is in the semi join. An array that is a constant became an IN
-when the statement was bound.
+Later rules make it a look-up in the index for each element, unless a scan costs less. The rewrite is valid only where
+NULL means the same as FALSE: `id = ANY (NULL)` is NULL, but no row is in the semi join. The binder has already turned a
+constant array into an IN list.
 """
 
 from __future__ import annotations

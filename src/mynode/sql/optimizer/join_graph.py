@@ -42,12 +42,12 @@ class JoinCondition:
     keys: int
 
     def connects(self, number: int, joined: int) -> bool:
-        """Whether it compares an input with some of those already joined, and needs no others."""
+        """Whether the condition compares input `number` with inputs already joined, and needs no others."""
         return bool(self.inputs >> number & 1 and self.inputs & joined) and not self.inputs & ~(joined | 1 << number)
 
 
 class JoinGraph:
-    """Estimates the rows and costs of joins between inputs, which have numbers from 0.
+    """Estimates the rows and costs of joins between inputs, which are numbered from 0.
 
     Attributes:
         rows: about how many rows each input returns.
@@ -68,7 +68,7 @@ class JoinGraph:
         ]
 
     def rows_with(self, rows: float, joined: int, number: int) -> float:
-        """About how many rows are left when the input `number` is joined to others, which return `rows`."""
+        """The estimated row count after input `number` is added to the inputs in `joined`, which return `rows` rows."""
         together = joined | 1 << number
         shares = (each.share for each in self._conditions_on[number] if not each.inputs & ~together)
         return rows * self.rows[number] * prod(shares)
@@ -84,7 +84,7 @@ class JoinGraph:
         return pairs * prod(each.share for each in between)
 
     def joining_cost(self, left: int, right: int, left_rows: float, right_rows: float, rows: float) -> float:
-        """The cost of joining the rows of two sets of inputs, which are already there, to `rows` new ones."""
+        """The cost of joining two sets of inputs into `rows` rows, without the cost of the inputs themselves."""
         hashed = any(
             (first & ~left == 0 and second & ~right == 0) or (first & ~right == 0 and second & ~left == 0)
             for first, second in (each.sides for each in self.conditions)

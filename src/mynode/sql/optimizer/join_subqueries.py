@@ -14,9 +14,9 @@ With 1,000 rows in each table, the sub-query runs 1,000 times and tests 1,000,00
 These sub-queries stay as they are:
 
 - EXISTS that uses no column of `t`: it runs only once anyway;
-- those below an OR or a CASE, because a join would drop rows that the rest of the condition keeps;
+- sub-queries below an OR or a CASE, because a join would drop rows that the rest of the condition keeps;
 - NOT IN with values that can be NULL: an anti join would treat `1 NOT IN (NULL)` as TRUE, but it is NULL;
-- `> ANY`, `< ALL` and the like: `execution.subqueries` answers them from the least and greatest value.
+- `> ANY`, `< ALL` and the like: `execution.subqueries` computes them from the least and greatest value.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _joined(node: plan.QueryNode, conditions: list[Expression], used_above: set[PlanColumn]) -> plan.QueryNode:
-    """The chain of sub-queries with as many joins as possible, whose conditions are removed from the list."""
+    """Turn as many of the chained sub-queries as possible into joins, and remove their conditions from the list."""
     if not isinstance(node, plan.Apply):
         return node
     compared = columns_of(node.question.operands) if isinstance(node.question, plan.AnyMatch) else set()
@@ -109,7 +109,7 @@ def _equalities(question: plan.AnyMatch, values: Sequence[Expression], *, negate
 
 
 def _only_existence(node: plan.QueryNode) -> plan.QueryNode:
-    """The sub-query of an EXISTS without SELECT list, ORDER BY, DISTINCT and LIMIT, which cannot decide the result."""
+    """The sub-query of an EXISTS without SELECT list, ORDER BY, DISTINCT and LIMIT, which cannot affect the result."""
     match node:
         case plan.Project() | plan.Sort() | plan.Distinct():
             return _only_existence(node.input)

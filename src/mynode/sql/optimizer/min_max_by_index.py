@@ -93,7 +93,9 @@ def _ordered(
 
 
 def _fixed_columns(access: plan.Access) -> tuple[Expression, ...] | None:
-    """The values of the path's first columns that are the same in all rows; None if there are several combinations."""
+    """The values of the path's leading columns that are the same in all rows; None if there are several
+    combinations.
+    """
     match access:
         case plan.FullScan():
             return ()

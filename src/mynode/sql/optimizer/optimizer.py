@@ -49,26 +49,26 @@ RULES: Final[tuple[Rule, ...]] = (
     push_down_limits,
     use_index,
     unite_indexes,  # where no single index helps
-    join_aggregates,  # after use_index: sub-queries that an index answers stay
+    join_aggregates,  # after use_index: sub-queries that can use an index stay
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
     choose_joins,
     keep_filtered,  # where neither an index nor a join helps
     top_n,
     min_max_by_index,
-    sort_by_index,  # after all that decide how tables are read and how many rows are wanted
+    sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
 )
 
 
 ALL_RULES: Final = (*RULES, prune_columns)
-"""`prune_columns` looks at whole plans, not at single nodes. Without any one rule, a plan returns the same rows."""
+"""`prune_columns` looks at whole plans, not at single nodes. Leaving out a rule never changes a result."""
 
 
 def optimize(node: plan.Plan, count_rows: CountRows | None = None, without: Rule | None = None) -> plan.Plan:
     """The plan after all rules: each visits every node once, from the bottom up; `prune_columns` takes the whole plan.
 
     Args:
-        count_rows: estimates the rows of a table; None: all tables count as `plan.UNKNOWN_ROWS`.
+        count_rows: estimates the rows of a table; if None, every table counts as `plan.UNKNOWN_ROWS`.
         without: a rule to leave out, for tests.
     """
     if count_rows is not None:

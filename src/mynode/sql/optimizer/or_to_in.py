@@ -18,14 +18,14 @@ def or_to_in(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def with_in_lists(expression: Expression) -> Expression:
-    """The expression with such ORs replaced."""
+    """The expression with ORs of equalities replaced by IN lists."""
     return rewrite(expression, _merged)
 
 
 def _merged(expression: Expression) -> Expression | None:
     if not isinstance(expression, Or):
         return None
-    # The flag keeps `b` and `b = false` apart: here the boolean `b` is a test itself, there the operand of one.
+    # The flag tells `b` from `b = false`: the boolean `b` is the whole test in the first, and an operand in the second.
     tests: dict[tuple[Expression, bool], tuple[Expression, list[Expression]]] = {}
     for test in expression.operands:
         operand, values = _compared(test)
@@ -39,7 +39,7 @@ def _merged(expression: Expression) -> Expression | None:
 
 
 def _compared(test: Expression) -> tuple[Expression, tuple[Expression, ...]]:
-    """The operand of `=` or IN, and the values that it is compared with; another test itself, without values."""
+    """The operand of `=` or IN and the values it is compared with. Any other test is returned whole, with no values."""
     match test:
         case Call(function, (left, right)) if function.is_operator and function.name == "=":
             for operand, value in ((left, right), (right, left)):

@@ -5,7 +5,7 @@
 
 **Few inputs.** Find the cheapest way to join each set of inputs, from the smallest sets to the whole. A set is split in
 every possible way into two parts, whose cheapest ways are already known. Here each table has 10,000 rows, and indexes
-on `order_id` and `customer_id`; one customer is left. Costs are in µs (see `costs`):
+on `order_id` and `customer_id`; one customer passes the filter. Costs are in µs (see `costs`):
 
     set                          cheapest way                        cost    rows
     items                        read the table                     3,006  10,000
@@ -38,10 +38,12 @@ from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import Expression, conjunction, conjuncts
 
 MOST_EXACT: Final = 7
-"""The most inputs for which all orders are compared. Seven inputs have 3 ** 7 / 2 splits, which takes a few ms."""
+"""The largest number of inputs for which all orders are compared. Seven inputs have 3 ** 7 / 2 splits, which takes a
+few ms.
+"""
 
 _BETTER: Final = 1 - 1e-9
-"""A way must cost less than this share of another to be better: equal costs can differ by rounding."""
+"""One order beats another only if it costs less than this share of it, because equal costs can differ by rounding."""
 
 _Tree: TypeAlias = "int | tuple[_Tree, _Tree]"
 """The number of an input, or the join of two trees."""
@@ -81,7 +83,7 @@ def _collect(node: plan.QueryNode, inputs: list[plan.QueryNode], conditions: lis
 
 
 def _cheapest(graph: JoinGraph) -> _Tree:
-    """The cheapest tree. A set of inputs is a bit mask (see `join_graph`), and a smaller number than any superset."""
+    """The cheapest tree. Sets of inputs are bit masks (see `join_graph`), so counting up visits subsets first."""
     count = len(graph.rows)
     best: dict[int, tuple[float, _Tree]] = {1 << number: (cost, number) for number, cost in enumerate(graph.costs)}
     rows = {joined: graph.rows_of(joined) for joined in range(1, 1 << count)}

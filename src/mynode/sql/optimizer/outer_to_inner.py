@@ -1,4 +1,4 @@
-"""Turns an outer join into an inner join where the WHERE rejects the rows that the outer join fills up with NULLs.
+"""Turns an outer join into an inner join where the WHERE rejects the rows that the outer join pads with NULLs.
 
     SELECT * FROM t LEFT JOIN u ON u.t_id = t.id WHERE u.b > 5   becomes
     SELECT * FROM t      JOIN u ON u.t_id = t.id WHERE u.b > 5
@@ -38,7 +38,7 @@ def outer_to_inner(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _with_stricter_joins(node: plan.QueryNode, conditions: tuple[Expression, ...]) -> plan.QueryNode:
-    """The node with the strictest kinds of joins that return the same rows, given that a filter tests them above."""
+    """Make the joins in the node as strict as possible, given that a filter above it tests these conditions."""
     match node:
         case plan.Join(kind=plan.JoinKind.FULL) if _reject_nulls(conditions, node.left):
             return _with_stricter_joins(replace(node, kind=plan.JoinKind.LEFT), conditions)

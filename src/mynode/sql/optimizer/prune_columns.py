@@ -4,7 +4,7 @@
     SELECT total FROM (SELECT a, sum(b) AS total FROM t GROUP BY a) AS groups
 
 The rule goes from the top of the plan down and tells each node which of its columns are wanted. Joins and sorts then
-keep narrower rows. If only the number of rows counts, as in `SELECT count(*) FROM t`, rows are not decoded at all.
+keep narrower rows. If only the number of rows matters, as in `SELECT count(*) FROM t`, rows are not decoded at all.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from mynode.values.types import SHORT_TYPES
 Wanted: TypeAlias = Set[PlanColumn]
 
 _FEW_ROWS: Final = 1_000
-"""A sort that keeps only so many rows holds little memory."""
+"""A sort that keeps at most this many rows needs little memory."""
 
 
 def prune_columns(node: plan.QueryNode) -> plan.QueryNode:
-    """The whole plan, with all columns of its topmost node."""
+    """Prune the whole plan. The top node keeps all its columns."""
     pruned = _pruned(node, frozenset(with_pauses(node.columns)))
     return plan.Project(pruned, (), ()) if pruned.columns and not node.columns else pruned
 
@@ -85,7 +85,7 @@ def _aggregation(node: plan.Aggregation, wanted: Wanted) -> plan.QueryNode:
     ]
     calls = tuple(call for call, _ in kept)
     keys = [key for each in (node.keys, *node.more_keys) for key in each]
-    narrowed = _narrowed if any(call.order for call in calls) else _lightened  # in their order, all rows are held
+    narrowed = _narrowed if any(call.order for call in calls) else _lightened  # ORDER BY holds all rows
     return replace(
         node,
         input=narrowed(node.input, columns_of((*keys, *calls))),
@@ -113,7 +113,7 @@ def _apply(node: plan.Apply, wanted: Wanted) -> plan.QueryNode:
 
 
 def _narrowed(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
-    """The node with exactly the wanted columns, as the input of a node that keeps its rows or copies them."""
+    """The node with exactly the wanted columns. Used below a node that keeps or copies its input rows."""
     wanted_here = wanted & frozenset(with_pauses(node.columns))
     pruned = _pruned(node, wanted_here)
     kept = tuple(column for column in pruned.columns if column in wanted_here)
@@ -123,9 +123,9 @@ def _narrowed(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
 
 
 def _lightened(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
-    """The node without long values that are not wanted, as the input of a node that holds only some rows at a time.
+    """The node without unwanted long values. Used below a node that holds only some rows at a time.
 
-    Copying all rows, only to leave out short values, would take longer than it helps.
+    Copying all rows just to leave out short values would cost more than it saves.
     """
     is_light = all(column in wanted or column.type in SHORT_TYPES for column in with_pauses(node.columns))
     return _pruned(node, wanted & frozenset(node.columns)) if is_light else _narrowed(node, wanted)

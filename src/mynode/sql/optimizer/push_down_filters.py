@@ -92,7 +92,7 @@ def _filtered_below(
     moving: Sequence[Expression],
     staying: list[Expression],
 ) -> plan.QueryNode:
-    """Move those conditions below the node that use only columns in `values`, which maps them to expressions below it.
+    """Move conditions below the node if they use only columns in `values`, which maps columns to input expressions.
 
     For example, above `SELECT a + 1 AS next FROM t` the condition `next > 2` becomes `a + 1 > 2` on `t`.
     """
@@ -113,7 +113,7 @@ def _filtered_below(
 
 
 def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Expression]) -> plan.QueryNode:
-    """The join with more conditions in its ON, and the conditions of a WHERE above it, each as far down as possible."""
+    """Add conditions from ON and from a WHERE above the join, and push each as far down as possible."""
     is_inner = node.kind is plan.JoinKind.INNER
     if is_inner:
         on, where = (*on, *where), ()

@@ -1,4 +1,4 @@
-"""Copies a LIMIT to the inputs of a node, where each input row makes at least one row above.
+"""Copies a LIMIT to the inputs of a node that returns at least one row for each input row.
 
     SELECT * FROM t LEFT JOIN u ON u.id = t.a LIMIT 2
 
@@ -63,7 +63,7 @@ def _with_limits(node: plan.Join | plan.SetOperation | plan.Sort, rows: Expressi
 
 
 def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.Sort:
-    """A branch of a UNION ALL, sorted by the keys of the whole."""
+    """A branch of a UNION ALL, sorted by the keys of the whole union."""
     branch_columns = dict(zip(union.columns, side.columns, strict=True))
 
     def in_branch(expression: Expression) -> Expression | None:

@@ -21,12 +21,12 @@ _new_ids = count(-1, -1)
 
 
 def new_column(name: str, type_: SqlType, *, nullable: bool) -> PlanColumn:
-    """A new column. Rules use ids below 0 and the planner others, so ids stay unique in a plan."""
+    """A new column. Only rules use negative ids, so these never collide with the planner's."""
     return PlanColumn(next(_new_ids), name, type_, nullable)
 
 
 def column_for(value: Expression) -> PlanColumn:
-    """A new column for the value. If the value is that of another column, the new one has its name."""
+    """A new column for the value. If the value is itself a column, its name is reused."""
     column = new_column("?column?", value.type, nullable=is_nullable(value))
     return replace(value.column, id=column.id) if isinstance(value, ColumnValue) else column
 
@@ -37,7 +37,7 @@ def rewrite_plan(node: plan.Plan, rule: Rule) -> plan.Plan:
 
 
 def change_top(node: plan.Plan, change: Rule) -> plan.Plan:
-    """The plan with its topmost query node changed, and those of the queries that it runs for each changed row."""
+    """Apply the change to the top query node of the plan, and of each query that runs for a changed row."""
     match node:
         case plan.Explain():
             return replace(node, plan=_change_plan(node.plan, change))

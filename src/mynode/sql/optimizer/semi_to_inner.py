@@ -9,7 +9,7 @@
                     Index Cond: (id < 4)                             ->  Index Scan using t_pkey on t
                                                                            Index Cond: (id = u.t_id)
 
-The semi join must read all of `t`. The inner join may start with the different values of `u.t_id`, and then reads only
+The semi join must read all of `t`. The inner join may start with the distinct values of `u.t_id`, and then reads only
 the rows of `t` that it returns, so it conflicts with fewer transactions.
 
 The rule also applies inside a sub-query that runs for each outer row, if only the right side depends on that row: an
@@ -29,7 +29,7 @@ from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, subs
 from mynode.sql.plan.parts import nodes, outer_columns
 
 _FEW: Final = 0.1
-"""The right side has few rows if they are at most this share of the left side's."""
+"""The right side counts as small if it has at most this share of the left side's rows."""
 
 
 def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:

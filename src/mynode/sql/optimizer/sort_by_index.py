@@ -9,8 +9,8 @@
 
 All these rows have the same `a`, so the order of the key (a, b) is the order of `b`.
 
-If the table is already read by an access path, only this path is considered. Otherwise it is the primary key, or an
-index if that saves sorting the whole table or if only the first rows are wanted.
+If the table is already read by an access path, only this path is considered. Otherwise the rule tries the primary key,
+or an index if that saves sorting the whole table or if only the first rows are wanted.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def _ordered_scan(
     """The scan in the order of the keys; None if no access path has this order.
 
     Args:
-        conditions: those that the rows must pass.
+        conditions: the conditions that the rows must pass.
         any_index: whether to read the whole table by an index if the primary key does not help.
     """
     if scan.path is not None:
@@ -88,7 +88,7 @@ def _ordered_by(
 
 
 def _fixed_and_not_null(scan: plan.Scan, path: AccessPath) -> tuple[int, int]:
-    """How many first columns of the path have the same value in all rows, and how many columns after them no NULL."""
+    """The number of leading path columns that are constant, and of columns after them that are never NULL."""
     match scan.access:
         case plan.KeyRange(prefix):
             return len(prefix), 1
@@ -106,7 +106,7 @@ def _same_order(key: plan.SortKey, column: KeyColumn, nullable: bool, *, reverse
 
 
 def _without_redundant(keys: list[plan.SortKey], unique: Sequence[Expression]) -> list[plan.SortKey]:
-    """The sort keys up to the last one that matters: no two rows have the same values in all of `unique`.
+    """The sort keys up to the last one that matters, given that the columns in `unique` identify a row.
 
     For example, `ORDER BY id, name` is `ORDER BY id` if `id` is unique.
     """

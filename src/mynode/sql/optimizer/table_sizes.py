@@ -1,4 +1,4 @@
-"""Row counts of tables: noted in a plan for the rules that estimate, and compared later to see whether the plan is old.
+"""Row counts of tables: recorded in a plan for its estimates, and checked later to detect a stale plan.
 
 A count is an estimate from the shape of the storage tree (`Tree.estimated_count`), made when a statement is planned, on
 the node that plans it. No exact count is stored: all inserts into a table would have to write it, and so would
@@ -23,7 +23,7 @@ CountRows: TypeAlias = Callable[[Table], float]
 _FEWEST_ROWS: Final = 100.0
 """Smaller tables count as this many rows, because they may grow while the plan is in use."""
 _OUTGROWN: Final = 8
-"""A plan is old when a table has this many times more or fewer rows. An estimate may be wrong by half."""
+"""A plan is stale when a table has grown or shrunk by this factor. An estimate may be off by half."""
 _RECOUNT_AFTER: Final = 256
 """Tables are counted again, which takes some µs, when the database has gained or lost this many records."""
 
@@ -48,7 +48,7 @@ def note_table_rows(count_rows: CountRows) -> Rule:
 
 
 class TableSizes:
-    """How many rows each table of one plan had when the plan was made. Without `count_rows` the plan never gets old."""
+    """The row count of each table in a plan at planning time. Without `count_rows` the plan never goes stale."""
 
     __slots__ = ("_records_at_count", "_rows")
 
@@ -57,7 +57,7 @@ class TableSizes:
         self._records_at_count: int | None = None
 
     def still_hold(self, tree: Tree) -> bool:
-        """Whether no table has outgrown the plan, or shrunk below it. Most calls only compare two numbers."""
+        """Whether all tables are still about the size that the plan assumed. Most calls only compare two numbers."""
         records = tree.count
         if self._records_at_count is not None and abs(records - self._records_at_count) < _RECOUNT_AFTER:
             return True

@@ -1,11 +1,13 @@
-"""Tells a sort below a LIMIT how many rows are wanted, so that it keeps only the first of them in memory.
+"""Tells a sort below a LIMIT how many rows are wanted, so that it keeps only that many in memory.
 
-SELECT * FROM t ORDER BY a LIMIT 2
+    SELECT * FROM t ORDER BY a LIMIT 2
 
-before  Limit: 2                      after  Limit: 2
-          ->  Sort                             ->  Top-N Sort
-                Sort Key: a                          Sort Key: a
-                ->  Seq Scan on t                    ->  Seq Scan on t
+    before  Limit: 2                      after  Limit: 2
+              ->  Sort                             ->  Top-N Sort
+                    Sort Key: a                          Sort Key: a
+                    ->  Seq Scan on t                    ->  Seq Scan on t
+
+With an OFFSET, the sort also keeps the rows that will be skipped.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@
     3       3       3                     AND u.b > 5
 
 The correlated sub-query runs three times and reads nine rows of `u`. The decorrelated one runs once, reads three rows,
-and returns the row (1, 6). The join matches it with the row 1 of `t`.
+and returns the row (1, 6). The join matches it with row 1 of `t`.
 
 `uncorrelated` walks down the sub-query. It removes each condition that uses the outer row, and returns these conditions
 for the join. They may move only past nodes that treat each row by itself. For example, `LIMIT 1` keeps one row for each
@@ -45,7 +45,7 @@ def uses(expression: Expression, outer: Set[PlanColumn]) -> bool:
 
 
 def as_inner(expression: Expression, outer: Set[PlanColumn]) -> Expression:
-    """The expression as a join of the outer rows sees it: the outer columns are ordinary columns there."""
+    """The expression for use in a join with the outer rows, where outer columns are ordinary columns."""
 
     def change(node: Expression) -> Expression | None:
         return ColumnValue(node.column) if isinstance(node, OuterValue) and node.column in outer else None
@@ -98,7 +98,7 @@ def _filter(node: plan.Filter, outer: Set[PlanColumn], only_existence: bool) -> 
 
 
 def _project(node: plan.Project, outer: Set[PlanColumn], only_existence: bool) -> Uncorrelated | None:
-    """The projection with the columns that the moved conditions use: above, `u.t_id` is returned besides the 1."""
+    """The projection, extended by the columns that the moved conditions use (`u.t_id` in the module's example)."""
     below = uncorrelated(node.input, outer, only_existence=only_existence)
     if below is None or any(uses(value, outer) for value in node.values):
         return None

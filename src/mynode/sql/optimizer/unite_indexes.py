@@ -44,7 +44,7 @@ def unite_indexes(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _united(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.QueryNode | None:
-    """The rows that pass at least one of the conditions; None if no index answers one of them."""
+    """The rows that pass at least one of the conditions; None if any of them has no usable index."""
     keyed = scan if scan.key is not None else replace(scan, key=new_column("(key)", TEXT, nullable=False))
     united: plan.QueryNode | None = None
     for condition in conditions:

@@ -50,7 +50,7 @@ class UsablePath:
 
 
 def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iterator[UsablePath]:
-    """The paths that have all rows of the table that pass these conditions, first the primary key."""
+    """The paths that contain every row passing these conditions, starting with the primary key."""
     for path in access_paths(scan.table):
         yield UsablePath(path, _columns(scan, path))
     for computed in scan.computed:

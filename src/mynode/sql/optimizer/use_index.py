@@ -18,7 +18,7 @@ An access path is the primary key or an index. With the path (a, b), conditions 
 If several paths fit, the rule takes the one with the fewest rows (see `estimate`), and the primary key if it is as
 good, because an index needs a second look-up for each row.
 
-An index on an expression answers conditions on this expression in the same way. A partial index can be read as a whole.
+An index on an expression serves conditions on this expression in the same way. A partial index can be read as a whole.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ MAX_POINTS: Final = 10_000
 """Conditions that would make more points than this stay in the filter."""
 
 _MIRRORED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
-"""Operators that mean the same with exchanged operands: `5 < a` is `a > 5`."""
+"""Operators that mean the same with swapped operands: `5 < a` is `a > 5`."""
 _EQUALITIES: Final = ("=", "IN")
 _IS_NULL: Final = "IS NULL"
 
@@ -75,7 +75,7 @@ class _Condition:
 
 @dataclass(frozen=True, slots=True)
 class _Use:
-    """A way to read the table, and whether it is by a partial index."""
+    """A way to read the table, and whether it uses a partial index."""
 
     scan: plan.Scan
     is_partial: bool
@@ -88,7 +88,7 @@ def use_index(node: plan.QueryNode) -> plan.QueryNode:
             uses = [use for path in usable_paths(scan, parts) for use in _uses(scan, path, parts)]
             if not uses:
                 return node
-            best = min(uses, key=lambda use: (estimated_rows(use.scan), not use.is_partial))  # the first of equal ones
+            best = min(uses, key=lambda use: (estimated_rows(use.scan), not use.is_partial))  # the first wins a tie
             settled = set(map(id, best.scan.settled))
             rest = conjunction(tuple(part for part in parts if id(part) not in settled))
             return best.scan if rest is None else plan.Filter(best.scan, rest)
@@ -154,7 +154,7 @@ def _first(conditions: Sequence[_Condition], key: Expression, operators: Sequenc
 
 
 def _equalities(keys: Sequence[Expression], conditions: Sequence[_Condition]) -> list[_Condition]:
-    """For each column of the path, in its order, a condition with `=`, IN or IS NULL, up to the first without any."""
+    """An `=`, IN or IS NULL condition for each leading column of the path, up to the first column that has none."""
     chosen: list[_Condition] = []
     for key in keys:
         operators = ("=", _IS_NULL, "IN") if is_nullable(key) else _EQUALITIES
@@ -179,7 +179,7 @@ def _points(
 def _range(
     keys: Sequence[Expression], conditions: Sequence[_Condition]
 ) -> tuple[plan.KeyRange | None, list[Expression]]:
-    """The range for `=` on the path's first columns, perhaps none, and `<`, `<=`, `>` or `>=` on the next column."""
+    """The range for `=` on zero or more leading columns of the path, and `<`, `<=`, `>` or `>=` on the next column."""
     prefix: list[_Condition] = []
     for key in keys:
         equal = _first(conditions, key, ("=",))
@@ -204,7 +204,7 @@ def _bound(condition: _Condition | None) -> plan.Bound | None:
 def _points_of_or(
     keys: Sequence[Expression], parts: Sequence[Expression]
 ) -> tuple[plan.KeyPoints | None, list[Expression]]:
-    """Points, if each operand of an OR gives some. The whole OR is still tested for each row.
+    """The points of an OR, if every operand yields points. The whole OR is still tested for each row.
 
     For example, `a = 1 AND b = 2 OR a = 3 AND b > 4` gives the points (1) and (3) of the path (a, b).
     """

@@ -1,4 +1,4 @@
-"""The types of a query's columns with the modifiers of the tables' columns that they show."""
+"""The types of a query's columns, including the modifiers of the table columns they come from."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ def declared_types(query: plan.QueryNode) -> list[SqlType]:
     """The type of each column that the query returns.
 
     For example, with `a VARCHAR(20)` the query `SELECT a, upper(a) FROM t` returns a VARCHAR(20) and a TEXT. A view or
-    table that is made of the query has these types.
+    table created from the query has these types.
     """
     declared: dict[PlanColumn, SqlType] = {}
     shown: dict[PlanColumn, PlanColumn] = {}

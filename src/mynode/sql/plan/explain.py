@@ -28,7 +28,7 @@ class Measure:
     """What one operator did in an execution.
 
     Attributes:
-        rows: returned by all runs together.
+        rows: the rows returned by all runs.
         loops: how often it ran.
         seconds: the time of all runs together, including the operators below.
         is_timed: whether to show the time.
@@ -44,7 +44,7 @@ class Measure:
         return f"(actual {time}rows={self.rows} loops={self.loops})"
 
     def facts(self) -> Document:
-        """The same for a format for programs."""
+        """The measurements for the JSON, XML and YAML formats."""
         time = {"Actual Total Time": round(self.seconds * 1000, 3)} if self.is_timed else {}
         return {**time, "Actual Rows": self.rows, "Actual Loops": self.loops}
 
@@ -58,7 +58,7 @@ class Summary:
 
 
 Measures: TypeAlias = Mapping[int, Measure]
-"""By the `id()` of the plan node."""
+"""Measurements by the `id()` of the plan node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,11 +66,11 @@ class _Shown:
     """A node as it is printed.
 
     Attributes:
-        facts: what the title says, for formats for programs; empty if the whole title is the type of the node.
+        facts: the title's content for JSON, XML and YAML; empty if the whole title is the type of the node.
         label: the name of a sub-query, such as `SubPlan 1`.
-        analyzed: whether to print measures.
-        measure: of the node including a filter and a projection above it; None if it did not run.
-        examined: of the node without its filter; None if it has no filter.
+        analyzed: whether to print measurements.
+        measure: covers the node including a filter and a projection above it; None if it did not run.
+        examined: covers the node without its filter; None if it has no filter.
     """
 
     title: str
@@ -95,7 +95,7 @@ class _Shown:
         return lines
 
     def document(self) -> Document:
-        """The same for a format for programs."""
+        """The node and all nodes below it, for the JSON, XML and YAML formats."""
         found: dict[str, str | int | float | Document | list[Document]] = {"Node Type": self.title, **self.facts}
         if self.label is not None:
             found["Subplan Name"] = self.label
@@ -112,7 +112,7 @@ class _Shown:
 
 
 def explain(node: plan.Explain, measures: Measures | None = None, summary: Summary | None = None) -> list[Row]:
-    """The rows of EXPLAIN: lines of text, or one document. With ANALYZE, there are measures and a summary."""
+    """The rows of EXPLAIN: lines of text, or one document. ANALYZE adds measurements and a summary."""
     options = node.options
     if measures is not None and options.without_timing:
         measures = {key: replace(measure, is_timed=False) for key, measure in measures.items()}
@@ -320,7 +320,7 @@ def _aggregated(node: plan.Aggregation) -> Iterator[str]:
 
 
 def _grouping_set(keys: Sequence[Expression]) -> str:
-    """The keys of a grouping set, without the NULLs in place of others, and without the set's number."""
+    """The keys of a grouping set, without the NULL placeholders and the set's number."""
     return describe_list([key for key in keys[:-1] if key != Constant(None, key.type)]) or "()"
 
 

@@ -1,4 +1,4 @@
-"""EXPLAIN in formats for programs: JSON, XML and YAML, with the same names as in PostgreSQL.
+"""EXPLAIN in machine-readable formats: JSON, XML and YAML, with the same names as in PostgreSQL.
 
 Each writes the same document: a map of names to texts, numbers, maps, and lists of maps.
 """

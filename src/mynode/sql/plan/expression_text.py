@@ -98,7 +98,7 @@ def describe_list(expressions: Sequence[Expression]) -> str:
 
 
 def literal(value: Value) -> str:
-    """The value as a literal of SQL."""
+    """The value as a SQL literal."""
     match value:
         case None:
             return "NULL"

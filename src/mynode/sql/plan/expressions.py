@@ -60,7 +60,7 @@ class ColumnValue:
 
 @dataclass(frozen=True, slots=True)
 class OuterValue:
-    """The value of a column of the outer row: the row for which this part of the plan runs, as a sub-query does."""
+    """The value of a column of the outer row, the row for which a sub-query or look-up is running."""
 
     column: PlanColumn
 
@@ -244,7 +244,9 @@ class AggregateCall:
 
 @dataclass(frozen=True, slots=True)
 class FrameBound:
-    """Where a frame starts or ends. The offset is BIGINT, for RANGE that of `functions.windows.RANGE_OFFSETS`."""
+    """Where a frame starts or ends. The offset is a BIGINT, except in RANGE mode
+    (`functions.windows.RANGE_OFFSETS`).
+    """
 
     edge: FrameEdge
     offset: Expression | None = None
@@ -268,7 +270,7 @@ DEFAULT_FRAME: Final = Frame(
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """How rows are divided into partitions, and sorted in them."""
+    """How rows are partitioned, and how each partition is sorted."""
 
     partition: tuple[Expression, ...]
     order: tuple[SortKey, ...]
@@ -346,7 +348,7 @@ def children(expression: Expression) -> tuple[Expression, ...]:
 
 
 def with_children(expression: Expression, parts: Sequence[Expression]) -> Expression:
-    """The same expression with other direct parts, given in the order of `children`."""
+    """A copy of the expression with new children, given in the order of `children`."""
     match expression:
         case Constant() | ColumnValue() | OuterValue() | ParameterValue() | CaseValue() | PreviousValue():
             return expression
@@ -378,7 +380,6 @@ def with_children(expression: Expression, parts: Sequence[Expression]) -> Expres
 
 
 def _window_call_with(call: WindowCall, given: Iterator[Expression]) -> WindowCall:
-    """The call with other direct parts."""
     window, frame = call.window, call.frame
     arguments = tuple(next(given) for _ in call.arguments)
     single = (call.filter, frame.start.offset, frame.end.offset)
@@ -414,7 +415,7 @@ def substitute(expression: Expression, change: Callable[[Expression], Expression
 
 
 def as_outer(expression: Expression, columns: Set[PlanColumn]) -> Expression:
-    """The expression for a part of the plan to which these columns belong to the outer row."""
+    """The expression with these columns turned into references to the outer row."""
 
     def change(node: Expression) -> Expression | None:
         return OuterValue(node.column) if isinstance(node, ColumnValue) and node.column in columns else None
@@ -423,7 +424,7 @@ def as_outer(expression: Expression, columns: Set[PlanColumn]) -> Expression:
 
 
 def walk(expression: Expression) -> Iterator[Expression]:
-    """The expression and all below it."""
+    """The expression and all its descendants."""
     waiting = [expression]
     while waiting:
         node = waiting.pop()
@@ -455,7 +456,7 @@ def is_steady(expression: Expression) -> bool:
 
 
 def is_volatile(expression: Expression) -> bool:
-    """Whether two evaluations with the same row and parameters can differ, as those of `random()`."""
+    """Whether two evaluations with the same row and parameters can differ, as with `random()`."""
     return any(isinstance(node, Call) and node.function.volatile for node in walk(expression))
 
 

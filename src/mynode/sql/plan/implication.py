@@ -65,7 +65,7 @@ def implies(given: Expression, wanted: Expression) -> bool:
 
 
 def _plain(condition: Expression) -> Expression:
-    """`done = true` and `done IS TRUE` as `done`; `done = false` and `done IS FALSE` as `NOT done`."""
+    """Simplify `done = true` and `done IS TRUE` to `done`, and `done = false` and `done IS FALSE` to `NOT done`."""
     match condition:
         case Call(function, (operand, Constant(value=bool() as truth))) if (
             function.is_operator and function.name == "="
@@ -85,7 +85,7 @@ def _comparison(condition: Expression) -> tuple[str, Expression, Constant] | Non
 
 
 def _is_never_null(operand: Expression, given: Expression) -> bool:
-    """Whether the operand is not NULL if the condition is TRUE: the condition would be NULL, too."""
+    """Whether the condition can be TRUE only if the operand is not NULL."""
     match given:
         case InList(tested):
             return _is_never_null(operand, tested)
@@ -120,6 +120,6 @@ def _range_implies(given: Expression, wanted: Expression) -> bool:
 
 
 def _holds(comparison: Expression, left: Constant, right: Constant) -> bool:
-    """Whether the comparison is TRUE for other operands."""
+    """Whether the comparison's operator is TRUE for `left` and `right`."""
     functions = [node.function for node in walk(comparison) if isinstance(node, Call)]
     return None not in (left.value, right.value) and functions[0].implementation(left.value, right.value) is True

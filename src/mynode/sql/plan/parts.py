@@ -103,8 +103,8 @@ def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
 def looked_up(condition: Expression) -> tuple[tuple[tuple[Expression, Expression], ...], Expression | None]:
     """Splits the condition of a `Filter` with kept rows into what a hash table can look up, and the rest.
 
-    Returns: equalities as pairs, the operand over the kept row before the one over the outer row; other conditions.
-    For example, `u.t_id = t.id AND u.b < t.a` in a sub-query of `t` gives the pair (`u.t_id`, `t.id`) and `u.b < t.a`.
+    Returns the equalities as pairs (kept row's operand, outer row's operand), and the other conditions. For example,
+    `u.t_id = t.id AND u.b < t.a` in a sub-query of `t` gives the pair (`u.t_id`, `t.id`) and `u.b < t.a`.
     """
     pairs: list[tuple[Expression, Expression]] = []
     rest: list[Expression] = []

@@ -28,7 +28,7 @@ from mynode.sql.plan.expressions import SortKey as SortKey
 
 
 UNKNOWN_ROWS: Final = 10_000.0
-"""Assumed for a table whose rows were not counted."""
+"""The row count assumed for a table whose rows were not counted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class KeyPoints:
 
     Attributes:
         keys: a NULL in a key finds no rows, because `a = NULL` is not TRUE, except in `null_places`.
-        null_places: numbers of columns for which the condition is `IS NULL`. They are NULL in all keys.
+        null_places: the columns for which the condition is `IS NULL`. They are NULL in all keys.
     """
 
     keys: tuple[tuple[Expression, ...], ...]
@@ -61,7 +61,7 @@ class Bound:
 
 @dataclass(frozen=True, slots=True)
 class KeyRange:
-    """The rows that equal `prefix` in the path's first columns, and are between the bounds, not NULL, in the next one.
+    """The rows that match `prefix` in the path's leading columns, with a non-NULL value within the bounds in the next.
 
     For example, with a path (a, b) the prefix (1) and the low bound 5, exclusive, mean `a = 1 AND b > 5`.
     """
@@ -128,14 +128,14 @@ class CatalogRows:
 
 @dataclass(frozen=True, slots=True)
 class FunctionRows:
-    """The rows that functions in FROM return, side by side: the first rows of all, then the second ones, and so on.
+    """The rows that functions in FROM return, side by side: the first row of each, then the second, and so on.
 
     The columns of a function that has no more rows are NULL: `ROWS FROM (generate_series(1, 2), generate_series(1, 3))`
     returns (1, 1), (2, 2) and (NULL, 3).
 
     Attributes:
         functions: in the order of their columns.
-        arguments: those of each function.
+        arguments: the arguments of each function.
         is_numbered: whether the last column is the number of the row, from 1 (WITH ORDINALITY).
     """
 
@@ -158,7 +158,7 @@ class Scan:
         table_rows: about how many rows the table has (see `optimizer.table_sizes`).
         reverse: whether the path is read backwards.
         bare: only the number of rows matters: they have no columns, and are counted in an index if one is read.
-        computed: the table's indexes that `path` can be if the query fits them (see `optimizer.usable_paths`).
+        computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
     """
 
     table: Table
@@ -243,7 +243,7 @@ class Aggregation:
 
     Attributes:
         more_keys: for ROLLUP and the like: the same rows are grouped by these, too. For example, `ROLLUP (a)` has the
-            keys (a, 1) and, for the whole, (NULL, 2). The last key is the number of the grouping set.
+            keys (a, 1) and, for the grand total, (NULL, 2). The last key is the number of the grouping set.
     """
 
     input: QueryNode
@@ -279,7 +279,7 @@ class Distinct(_SameColumns):
 
 @dataclass(frozen=True, slots=True)
 class Shared(_SameColumns):
-    """A query of WITH that runs only once: `WITH x AS (SELECT random()) …`, or one that is MATERIALIZED.
+    """A WITH query that runs only once: `WITH x AS (SELECT random()) …`, or one that is MATERIALIZED.
 
     Each use has a node with a plan of its own. Only the first one that is asked for rows runs.
 
@@ -300,7 +300,7 @@ class FirstOfEach(_SameColumns):
 
 
 class JoinKind(Enum):
-    """Which rows a join returns besides, or instead of, the matching pairs. The values are words of EXPLAIN.
+    """Which rows a join returns besides, or instead of, the matching pairs. The values appear in EXPLAIN.
 
     | kind  | returns                                                                           |
     |-------|-----------------------------------------------------------------------------------|
@@ -348,7 +348,7 @@ class Join:
 
 @dataclass(frozen=True, slots=True)
 class LookupJoin:
-    """A join that runs its right side for each row of the left side. There, the left columns are `OuterValue`s.
+    """A join that runs its right side for each row of the left side. It sees the left columns as `OuterValue`s.
 
     The right side contains the whole condition. `rows` has the same meaning as in `Join`.
     """
@@ -413,7 +413,7 @@ class Apply:
 
 
 def _of_both(kind: JoinKind, left: QueryNode, right: QueryNode) -> tuple[PlanColumn, ...]:
-    """The columns of a join. Each join stores them, because it would take long to collect them in a chain of joins."""
+    """The columns of a join. Each join stores them, because collecting them along a chain of joins would be slow."""
     if kind in ONE_SIDED:
         return left.columns
     left_columns = _nullable(left.columns) if kind is JoinKind.FULL else left.columns
@@ -425,7 +425,7 @@ def _nullable(columns: tuple[PlanColumn, ...]) -> tuple[PlanColumn, ...]:
 
 
 class SetOperator(Enum):
-    """The values are the titles that EXPLAIN prints."""
+    """The kind of a set operation. The values are the titles that EXPLAIN prints."""
 
     UNION = "Append"
     INTERSECT = "Intersect"
@@ -447,8 +447,7 @@ class SetOperation:
 
 @dataclass(frozen=True, slots=True)
 class Recursion:
-    """WITH RECURSIVE: the rows of the left side, and then the rows that the right side returns for them, again and
-    again.
+    """WITH RECURSIVE: runs the left side, then repeats the right side on the rows of the previous round.
 
     For `t (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM t WHERE n < 3)`, the left side returns 1. For 1 the right side
     returns 2, for 2 it returns 3, and for 3 nothing, which is the end.

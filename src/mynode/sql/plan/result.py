@@ -15,7 +15,7 @@ class ColumnInfo(Frozen):
 
 
 ROW_KEY: Final = "\0key"
-"""The name of columns with the keys of rows, which no SQL can write."""
+"""The name of the columns that hold row keys. No SQL text can spell it."""
 
 
 class Notice(Frozen):
@@ -32,7 +32,7 @@ class Notice(Frozen):
 
 
 class Completion(Frozen):
-    """A statement has finished.
+    """The outcome of a finished statement.
 
     Attributes:
         tag: PostgreSQL's command tag, such as `INSERT 0 1`.

@@ -90,7 +90,7 @@ class ConflictUpdate:
     """ON CONFLICT DO UPDATE: the existing row gets new values.
 
     Attributes:
-        columns: those of the existing row, then those of the row that was to be inserted (`excluded`).
+        columns: the existing row's columns, then the proposed row's (`excluded`).
         values: the new value of each column of the table, computed from `columns`.
     """
 
@@ -183,7 +183,7 @@ class DropTable:
     Attributes:
         missing: keys of tables that do not exist, which IF EXISTS allows.
         views: views that use the tables and are dropped, too.
-        sequences: those that belong to the tables.
+        sequences: the sequences that belong to the tables.
         altered: the new schemas of other tables, whose columns took numbers from these sequences.
     """
 
@@ -196,10 +196,7 @@ class DropTable:
 
 @dataclass(frozen=True, slots=True)
 class ChangeTypes:
-    """Stores schemas with other types. `tag` is that of the statement.
-
-    `views` and `tables` change with them.
-    """
+    """Stores schemas whose types changed, and the affected `views` and `tables`. `tag` is the command tag."""
 
     tag: str
     schemas: tuple[Schema, ...]
@@ -217,7 +214,7 @@ class CreateSequence:
 
 @dataclass(frozen=True, slots=True)
 class AlterSequence:
-    """Changes a sequence. `tag` is that of the statement.
+    """Changes a sequence. `tag` is the command tag.
 
     Attributes:
         restart: the next number, if the statement sets it.
@@ -234,7 +231,7 @@ class AlterSequence:
 
 @dataclass(frozen=True, slots=True)
 class DropSequence:
-    """Drops sequences. `altered` and `missing` are as in `DropTable`, and `tag` is that of the statement."""
+    """Drops sequences. `altered` and `missing` are as in `DropTable`, and `tag` is the command tag."""
 
     sequences: tuple[Sequence, ...]
     altered: tuple[Table, ...]
@@ -247,7 +244,7 @@ ChangePlan: TypeAlias = Insert | Update | Delete
 
 @dataclass(frozen=True, slots=True)
 class CommonChange:
-    """A statement in WITH that changes rows. What comes after it can read the rows of its RETURNING.
+    """A statement in WITH that changes rows. Later parts of the statement can read its RETURNING rows.
 
     Attributes:
         returned: the outer column that has these rows as one value.
@@ -268,7 +265,7 @@ class WithChanges:
 
 @dataclass(frozen=True, slots=True)
 class Merge:
-    """MERGE: the changes that its WHEN clauses mean. None of them sees what the others write."""
+    """MERGE: the changes for its WHEN clauses. None of them sees what the others write."""
 
     table: Table
     changes: tuple[Select | ChangePlan, ...]
@@ -300,8 +297,8 @@ class Alteration:
         missing: the values of new columns in existing rows, by their slots.
         not_null, rules, foreign_keys: constraints that must be checked for all existing rows.
         indexes: indexes to build for new UNIQUE constraints.
-        sequences: those that have changed, or that no column uses any more.
-        dropped_sequences: those of dropped columns.
+        sequences: the sequences that have changed, or that no column uses any more.
+        dropped_sequences: the sequences of dropped columns.
         rewrite: how to rewrite all rows; None if they can stay as they are. It includes the values of new columns.
         is_alone: whether this is the only action, so that a large index can be built before it.
     """
@@ -376,10 +373,10 @@ class DropIndex:
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """Gives tables, views and sequences other names or schemas. `tag` is that of the statement.
+    """Renames tables, views and sequences, or moves them to another schema. `tag` is the command tag.
 
     Attributes:
-        before, after: those that change, also because they refer to others that do.
+        before, after: the relations that move, and the relations that refer to them.
     """
 
     tag: str
@@ -402,7 +399,7 @@ class CreateSchema:
 
 @dataclass(frozen=True, slots=True)
 class RenameSchema:
-    """Renames a schema, which moves all that it contains."""
+    """Renames a schema, which moves everything in it."""
 
     schema: Schema
     new_name: str
@@ -411,7 +408,7 @@ class RenameSchema:
 
 @dataclass(frozen=True, slots=True)
 class DropSchema:
-    """Drops schemas with all that they contain."""
+    """Drops schemas and everything in them."""
 
     names: tuple[str, ...]
     contents: DropTable
@@ -439,7 +436,7 @@ class CommentOn:
 
 @dataclass(frozen=True, slots=True)
 class SetConstraints:
-    """Sets when DEFERRABLE foreign keys are checked: at COMMIT if `deferred`, else at once. `names` None means all."""
+    """Sets when DEFERRABLE foreign keys are checked: at COMMIT if `deferred`, else at once. No `names` means ALL."""
 
     names: tuple[str, ...] | None
     deferred: bool

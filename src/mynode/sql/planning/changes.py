@@ -192,7 +192,9 @@ class ChangePlanner:
     # --- UPDATE and DELETE --------------------------------------------------------------------------------------------
 
     def _target(self, statement: ast.Update | ast.Delete, privilege: str) -> Table:
-        """The table that a statement changes. If the statement names a column but to change it, it reads the table."""
+        """The table that a statement changes. Using a column other than as an assignment target counts as
+        reading it.
+        """
         table = self._tables.find(statement.table.table)
         self._tables.need(privilege, table)
         if statement.where is not None or statement.returning or _reads_columns(statement):
@@ -233,7 +235,7 @@ class ChangePlanner:
         """The new values, by the positions of their columns. `columns` are those of the old row."""
         values: dict[int, Expression] = {}
         in_parts: set[int] = set()
-        """The columns to whose parts values are assigned, one after another."""
+        """The columns that are assigned piece by piece, through subscripts."""
         for assignment in assignments:
             match assignment:
                 case ast.Assignment(name, value, subscripts) if subscripts:
@@ -364,14 +366,16 @@ def _assigned_names(assignments: Sequence[ast.Assignment | ast.RowAssignment]) -
 
 
 def _source(named: ast.NamedTable, table: Table, columns: tuple[PlanColumn, ...]) -> Source:
-    """The changed table, as expressions know it."""
+    """The changed table as a source for expressions."""
     if named.alias is not None:
         return Source(named.alias, columns)
     return Source(table.name, columns, qualified=qualified(table.schema, table.name))
 
 
 def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:
-    """The position of a column that an UPDATE assigns to. `known` contains those that already have a new value."""
+    """The position of a column that an UPDATE assigns to. `known` contains the columns that already have a
+    new value.
+    """
     target = find_column(table, name.name, name.position)
     if target in known:
         raise SqlSyntaxError(f'multiple assignments to same column "{name.name}"', position=name.position)

@@ -1,4 +1,4 @@
-"""ON CONFLICT: which unique constraints it means.
+"""Finds the unique constraints that an ON CONFLICT clause refers to.
 
 With `CREATE TABLE t (id INT PRIMARY KEY, a INT UNIQUE)`, `ON CONFLICT (a)` means `t_a_key`, and `ON CONFLICT` alone
 means both `t_pkey` and `t_a_key`.
@@ -58,7 +58,7 @@ def _value(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> 
 
 
 def _unique(table: Table, row: Sequence[PlanColumn]) -> dict[str, BoundIndex]:
-    """What the primary key and each unique index contain, by its name."""
+    """The contents of the primary key and of each unique index, by name."""
     key = table.primary_key
     by_name = {} if key is None else {key.name: BoundIndex(tuple(ColumnValue(row[at]) for at in key.columns), None)}
     for index in table.indexes:

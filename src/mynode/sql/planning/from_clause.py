@@ -235,7 +235,7 @@ class FromPlanner:
         return Rows(scan, Scope((Source(name, columns, key, FIRST_ID + table.id, row_key, full_name),)))
 
     def _sequence(self, sequence: relation.Sequence, name: str, reference: ast.NamedTable) -> Rows:
-        """The only row of a sequence: its last number, and whether this was taken."""
+        """The only row of a sequence: its last number, and whether that number was used."""
         self._tables.need(SELECT, access_of(sequence, self._tables.catalog))
         columns = tuple(self._ids.column(column, type_, nullable=False) for column, type_ in SEQUENCE_STATE.columns)
         arguments = ((Constant(FIRST_ID + sequence.id, OID),),)
@@ -244,10 +244,7 @@ class FromPlanner:
     def _as_bound(
         self, scan: plan.Scan, bound: ViewUse, name: str, reference: ast.NamedTable
     ) -> tuple[PlanColumn, ...]:
-        """The columns of a table as the query of a view knows them, by their names from then.
-
-        Their names may have changed since.
-        """
+        """The columns of a table under the names they had when the view was created."""
         by_slot = {known.slot: column for known, column in zip(scan.table.columns, scan.table_columns, strict=True)}
         known_columns = [
             replace(by_slot.get(slot) or self._ids.column("", UNKNOWN, nullable=True), name=written)
@@ -283,10 +280,7 @@ class FromPlanner:
     def _joined_by_name(
         self, join: ast.Join, left: Rows, right: Rows, scope: Scope, names: Sequence[ast.Identifier]
     ) -> Rows:
-        """A join with USING, or a NATURAL one.
-
-        The columns in its condition occur once in the result, before all others.
-        """
+        """A USING or NATURAL join. The shared columns appear once in the result, before all others."""
         binder = self._binder_of(Scope(), "JOIN conditions")
         conditions: list[Expression] = []
         values: list[Expression] = []
@@ -326,7 +320,7 @@ def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:
 
 
 def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[Call]:
-    """The calls after `AS (name type, ...)`, which functions need that return rows of no certain type."""
+    """The calls with the row type of `AS (name type, ...)`, which functions returning `record` require."""
     needs = [call.function.result is RECORD and not call.function.columns for call in calls]
     if not any(needs) and not reference.types:
         return calls
@@ -359,7 +353,7 @@ def _called(
 def called(columns: Sequence[PlanColumn], name: str, names: Sequence[ast.Identifier]) -> tuple[PlanColumn, ...]:
     """The columns with this table name.
 
-    `names` are new names for the first ones. Raises `InvalidColumnReferenceError`.
+    `names` are new names for the first columns. Raises `InvalidColumnReferenceError`.
     """
     if len(names) > len(columns):
         raise InvalidColumnReferenceError(
@@ -413,9 +407,9 @@ def _join_with_subqueries(
 ) -> plan.QueryNode:
     """A join whose condition contains sub-queries.
 
-    If a sub-query uses only one side, its `Apply` is on this side. If it uses both, this depends on the join: an INNER
-    join becomes a filter above all pairs, and a LEFT join runs its right side for each row of the left one. Raises
-    `FeatureNotSupportedError` for a FULL join.
+    If a sub-query uses only one side, its `Apply` is on this side. If it uses both, the plan depends on the join: an
+    INNER join becomes a filter above all pairs, and a LEFT join runs its right side for each row of the left one.
+    Raises `FeatureNotSupportedError` for a FULL join.
     """
     if join.kind in (ast.JoinKind.INNER, ast.JoinKind.CROSS):
         pairs = plan.Join(plan.JoinKind.INNER, left, right, None)

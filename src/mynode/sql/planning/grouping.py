@@ -45,7 +45,7 @@ def wrong_grouping(position: int) -> GroupingError:
 
 
 def aggregate_calls(expressions: Iterable[Expression]) -> tuple[AggregateCall, ...]:
-    """The different aggregates in the expressions, in the order of their first use."""
+    """The distinct aggregates in the expressions, in the order of their first use."""
     calls = (node for expression in expressions for node in walk(expression) if isinstance(node, AggregateCall))
     return tuple(dict.fromkeys(calls))
 
@@ -89,15 +89,15 @@ def _keys_of_sets(keys: Sequence[Expression], sets: Sequence[Set[int]]) -> tuple
 class Grouping:
     """Replaces the keys and the aggregates in expressions by columns of the aggregation.
 
-    A key that is a column keeps this column. All others get new columns, unless a sub-query already uses one for the
+    A key that is a column stays that column. All others get new columns, unless a sub-query already uses one for the
     same aggregate.
 
     Args:
         sets: for ROLLUP and the like, the numbers of the keys in each grouping set. Then a key can also be NULL because
-            its group is not made by it, and the column after the keys has the number of the set.
+            it is not in the row's grouping set, and the column after the keys has the number of the set.
 
     Attributes:
-        columns: those of the aggregation.
+        columns: the aggregation's output columns.
     """
 
     __slots__ = ("_bare_columns", "_calls", "_groupings", "_keys", "_known", "_set", "_sets", "_values", "columns")

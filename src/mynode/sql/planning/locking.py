@@ -1,6 +1,6 @@
 """FOR UPDATE and FOR SHARE in a query: the keys of the rows to lock, and SKIP LOCKED.
 
-The query returns the keys as more columns. The session then locks the rows with these keys (`session.locking`).
+The query returns the keys as extra columns. The session then locks the rows with these keys (`session.locking`).
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def check_locks_rows(query: ast.Query) -> None:
 
 
 def refuse_functions(query: ast.Query, kind: str) -> None:
-    """The same check for a query with functions of this kind: "aggregate" or "window"."""
+    """Reject a locking clause in a query with functions of this kind: "aggregate" or "window"."""
     if query.locking:
         raise FeatureNotSupportedError(f"{_WITHOUT_ROWS} {kind} functions", position=query.locking[0].position)
 
@@ -64,7 +64,8 @@ def locked_keys(query: ast.Query, scope: Scope, tables: TableNames) -> Sequence[
                 )
             if source.row_key is None:
                 raise FeatureNotSupportedError(
-                    "FOR UPDATE is for tables, and not for the nullable side of an outer join", position=name.position
+                    "FOR UPDATE applies only to tables, and not to the nullable side of an outer join",
+                    position=name.position,
                 )
             keys[source.row_key] = source.oid
         if not clause.tables:

@@ -88,9 +88,7 @@ class QueryPlanner:
         return settled(self.open_query(query), self._parameters, self._ids)
 
     def open_query(self, query: ast.Query) -> plan.QueryNode:
-        """The same for an INSERT or a UNION, which decides about the types of columns that are still open
-        (`open_types`).
-        """
+        """Like `query`, but leaves open column types (`open_types`) for an enclosing INSERT or UNION to decide."""
         return self.after_with(query.common_tables)._body(query)
 
     def binder(self, scope: Scope, aggregates_in: str | None) -> Binder:
@@ -134,7 +132,7 @@ class QueryPlanner:
         """The planner that knows these common tables.
 
         Each query is planned here, so that its errors are found even if nobody uses it. The first use takes this plan;
-        further ones need their own, with columns of their own.
+        each further use gets a new plan with its own columns.
         """
         names: set[str] = set()
         inner: QueryPlanner = self
@@ -165,7 +163,7 @@ class QueryPlanner:
         return self._common[name.name]()
 
     def _with_query(self, table: ast.CommonTable, terms: ast.SetOperation | None, key: int) -> plan.QueryNode:
-        """The plan for a use of a common table. For `terms` see `recursive_terms`, and for `key` `plan.Shared`."""
+        """The plan for a use of a common table. See `recursive_terms` for `terms`, and `plan.Shared` for `key`."""
         if terms is None:
             node = self.query(table.query)
         else:
@@ -228,7 +226,7 @@ class QueryPlanner:
     def _count_use(self, name: ast.TableName) -> None:
         if next(self._uses) > MAX_WITH_USES:
             raise StatementTooComplexError(
-                "the queries of views and of WITH use each other too often", position=name.position
+                "views and WITH queries refer to each other too many times", position=name.position
             )
 
     # --- SELECT -------------------------------------------------------------------------------------------------------
@@ -418,7 +416,7 @@ class QueryPlanner:
         )
 
     def _limited(self, node: plan.QueryNode, query: ast.Query, keys: Sequence[plan.SortKey]) -> plan.QueryNode:
-        """The node with LIMIT and OFFSET. `keys` are those of ORDER BY, for WITH TIES."""
+        """The node with LIMIT and OFFSET. `keys` are the ORDER BY keys, for WITH TIES."""
         if query.limit is None and query.offset is None:
             return node
         pending: list[Pending] = []
@@ -456,7 +454,7 @@ class QueryPlanner:
 
 
 def _first_then(ready: list[plan.QueryNode], plan_again: Callable[[], plan.QueryNode]) -> Callable[[], plan.QueryNode]:
-    """Returns each ready plan once, then new ones."""
+    """A function that hands out each ready plan once, and then plans again on every call."""
     return lambda: ready.pop() if ready else plan_again()
 
 

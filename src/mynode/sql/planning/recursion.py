@@ -39,7 +39,7 @@ class LastRows:
     """The meaning of the query's name within itself: the rows that it found last.
 
     Attributes:
-        columns: those of these rows, with the names and types for the query.
+        columns: the query's columns, with their names and types.
         last: see `plan.Recursion`.
         function: the name of the function that returns them.
     """
@@ -68,7 +68,7 @@ def _values(last: tuple[Iterable[Row]]) -> Iterable[Value]:
 
 
 def in_order(tables: Sequence[_Common]) -> Sequence[_Common]:
-    """The queries of one WITH, each after those that it uses. Without RECURSIVE, this is how they are written.
+    """The queries of one WITH, each after those that it uses. Without RECURSIVE, this is the written order.
 
     Raises `FeatureNotSupportedError` if two use each other.
     """
@@ -86,7 +86,7 @@ def in_order(tables: Sequence[_Common]) -> Sequence[_Common]:
 
 
 def _names(table: ast.CommonTable | ast.CommonChange) -> dict[str, None]:
-    """The tables without a schema that the query or change reads, in their order."""
+    """The unqualified table names that the query or change reads, in order."""
     if isinstance(table, ast.CommonTable):
         named = named_tables(table.query)
     else:
@@ -142,7 +142,7 @@ def _check_references(table: ast.CommonTable, term: ast.Query | ast.QueryBody, p
 
 
 def _check_tail(query: ast.Query) -> None:
-    """Clauses after the UNION would apply to all rounds together."""
+    """Reject clauses after the UNION, which would have to apply to all rounds together."""
     tail = (
         ("ORDER BY", query.order_by[0] if query.order_by else None),
         ("OFFSET", query.offset),
@@ -165,7 +165,7 @@ def recursion(
 ) -> plan.QueryNode:
     """The plan for both terms.
 
-    The first one determines the types. Raises `SqlSyntaxError` or `DatatypeMismatchError`.
+    The first term determines the types. Raises `SqlSyntaxError` or `DatatypeMismatchError`.
     """
     values = column_values(following, parameters)
     if len(values) != len(first.columns):

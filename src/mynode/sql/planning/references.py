@@ -52,7 +52,7 @@ def _reach(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys
     The statement then depends on these tables, and on all tables to which they refer.
     """
     changed = [table]
-    for parent in changed:  # which grows in the loop
+    for parent in changed:  # the list grows during the loop
         for foreign_key in parent.foreign_keys:
             tables.known(foreign_key.table)
         for name in parent.referenced_by:

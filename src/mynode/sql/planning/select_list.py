@@ -1,7 +1,4 @@
-"""Select lists; and ORDER BY and GROUP BY, which can refer to them by a number or a name.
-
-`SELECT a AS x … ORDER BY x`.
-"""
+"""Select lists, and the references to them by number or name in ORDER BY and GROUP BY: `SELECT a AS x … ORDER BY x`."""
 
 from __future__ import annotations
 
@@ -41,7 +38,7 @@ class Selection:
     """What a SELECT computes from its rows or groups.
 
     Attributes:
-        keys: those of ORDER BY.
+        keys: the ORDER BY keys.
         distinct_on: the expressions of DISTINCT ON.
         pending: the sub-queries in all these expressions.
     """
@@ -59,7 +56,7 @@ class Selection:
     def changed(
         self, change: Callable[[Expression], Expression], change_pending: Callable[[Pending], Pending]
     ) -> Selection:
-        """The same with functions applied to each expression and to each sub-query."""
+        """A copy with `change` applied to each expression and `change_pending` to each sub-query."""
         pending = [change_pending(each) for each in self.pending]
         return Selection(
             [Output(output.name, change(output.value)) for output in self.outputs],
@@ -72,7 +69,7 @@ class Selection:
 def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Output]:
     """The columns for an item of a select list.
 
-    `*` can have many. The type of a constant like 'a' can still be UNKNOWN.
+    `*` can expand to many. The type of a constant like 'a' can still be UNKNOWN.
     """
     if isinstance(item, ast.Star):
         if item.table is None and not scope.sources:
@@ -87,9 +84,7 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
 
 
 def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, clause: str = "ORDER BY") -> Expression:
-    """The value that an item of ORDER BY means: a number is a position in the select list, and a name is first searched
-    there.
-    """
+    """The value of an ORDER BY item. A number is a position in the select list; a name is looked up there first."""
     selected = _by_position(node, outputs, clause)
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None:
         selected = _by_name(node, outputs, clause)
@@ -97,10 +92,7 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
 
 
 def grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, binder: Binder) -> Expression:
-    """The value that an item of GROUP BY means.
-
-    Here a name is first searched in the tables, and then in the select list.
-    """
+    """The value of a GROUP BY item. A name is looked up in the tables first, then in the select list."""
     selected = _by_position(node, outputs, "GROUP BY")
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None and not scope.has(node.column):
         selected = _by_name(node, outputs, "GROUP BY")

@@ -1,4 +1,4 @@
-"""SEARCH and CYCLE after a recursive query of WITH: columns that say how its rows were found.
+"""SEARCH and CYCLE after a recursive WITH query: columns that say how its rows were found.
 
     t (id) AS (SELECT 1 UNION ALL SELECT e.b FROM t JOIN e ON e.a = t.id)
     SEARCH DEPTH FIRST BY id SET place CYCLE id SET is_cycle USING path
@@ -28,7 +28,7 @@ HIDDEN: Final = "\0"
 
 @dataclass(frozen=True, slots=True)
 class _Track:
-    """One of the columns: its hidden name, and its values for the first rows and for the following ones."""
+    """A SEARCH or CYCLE column: its hidden name, and its values in the non-recursive and the recursive term."""
 
     name: str
     first: ast.Expression
@@ -36,7 +36,7 @@ class _Track:
 
 
 def with_tracks(table: ast.CommonTable, terms: ast.SetOperation, names: Sequence[str]) -> ast.SetOperation:
-    """Both terms with the columns of SEARCH and CYCLE. `names` are those of the query's own columns."""
+    """Both terms with the columns of SEARCH and CYCLE. `names` are the query's own column names."""
     tracks = [*_search(table, names), *_cycle(table, names)]
     first, following = terms.operands
     select = following.body if isinstance(following, ast.Query) and following == _query(following.body) else following
@@ -141,7 +141,7 @@ def _outer(
     more: Mapping[str, ast.Expression],
     at: int,
 ) -> ast.Select:
-    """`SELECT names, more FROM (inner) AS new (inner_names)`. `more` are values by the names of their columns."""
+    """`SELECT names, more FROM (inner) AS new (inner_names)`. `more` maps column names to values."""
     query = inner if isinstance(inner, ast.Query) else _query(inner)
     new = ast.DerivedTable(query, "new", tuple(ast.Identifier(name, at) for name in inner_names), at)
     own: dict[str, ast.Expression] = {name: ast.ColumnReference(None, name, at) for name in names}

@@ -31,7 +31,7 @@ from mynode.sql.plan.expressions import (
 
 
 def window_calls(expressions: Iterable[Expression]) -> tuple[WindowCall, ...]:
-    """The different calls of window functions in the expressions, in the order of their first use."""
+    """The distinct window function calls in the expressions, in order of first use."""
     calls = (node for expression in expressions for node in walk(expression) if isinstance(node, WindowCall))
     return tuple(dict.fromkeys(calls))
 
@@ -72,7 +72,7 @@ def _with_volatile(
 ) -> tuple[plan.QueryNode, dict[Expression, Expression]]:
     """The node with columns for the volatile parts of windows, as in `OVER (ORDER BY random())`.
 
-    So they are computed once for each row, and not again after the sort.
+    They must be computed once for each row, and not again after the sort.
     """
     parts = (value for call in calls for value in (*call.window.partition, *(key.value for key in call.window.order)))
     volatile = dict.fromkeys(value for value in parts if is_volatile(value))

@@ -163,7 +163,7 @@ class _Alteration:
         )
 
     def _changed_sequences(self) -> Iterator[Sequence]:
-        """The existing sequences whose record must be written: it may not exist, if only columns had the sequence."""
+        """The existing sequences whose records must be written. A sequence stored only in columns has no record yet."""
         before, after = (
             {column.sequence.id: column.sequence for column in table.columns if column.sequence}
             for table in (self._before, self._table)
@@ -344,7 +344,7 @@ class _Alteration:
                 raise InvalidTableDefinitionError(f"{what} is not an identity column", position=action.column.position)
             self._tables.skip(f"{what} is not an identity column")
         elif action.options is not None:
-            raise FeatureNotSupportedError("change the options of an identity in an ALTER TABLE without other actions")
+            raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
         elif action.identity is None:
             self._dropped_sequences += [] if column.sequence is None else [column.sequence]
             self._change_column(position, replace(column, identity=None, sequence=None))
@@ -445,8 +445,8 @@ class _Alteration:
                 assert_never(constraint)
 
     def _is_taken(self, name: str) -> bool:
-        """Whether a new index or key cannot have the name. Names that an earlier action dropped are free, and so is
-        that of the same index if it is already being built.
+        """Whether the name is unavailable for a new index or key. It is free if an earlier action dropped it, or if it
+        belongs to an unfinished build of the same index.
         """
         index, key = self._before.index(name), self._before.primary_key
         if index is not None:

@@ -11,7 +11,7 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES
 def default_name(table_name: str, column_names: Sequence[str], ending: str) -> str:
     """The name `table_columns_ending`, such as `book_author_fkey`.
 
-    If it is too long, the longer one of the first two parts is shortened, or the second if both have the same length.
+    If it is too long, the longer of the first two parts is shortened, or the second if both have the same length.
     PostgreSQL's `makeObjectName` does the same, and migrations rely on these names.
     """
     parts = [part.encode() for part in (table_name, "_".join(column_names)) if part]
@@ -23,7 +23,7 @@ def default_name(table_name: str, column_names: Sequence[str], ending: str) -> s
 
 
 def default_names(table_name: str, column_names: Sequence[str], ending: str) -> Iterator[str]:
-    """The default name, then the same with 1, 2, 3, … at the end, from which the caller takes the first free one."""
+    """Candidate names: the default name, then that name with the suffix 1, 2, 3, and so on."""
     yield default_name(table_name, column_names, ending)
     for number in count(1):
         yield default_name(table_name, column_names, f"{ending}{number}")

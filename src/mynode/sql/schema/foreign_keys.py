@@ -55,7 +55,7 @@ def define_foreign_key(
     `DuplicateColumnError`.
     """
     _check_lifetimes(table, parent, constraint.position)
-    # PostgreSQL lets one column refer to several, too. An update of these could not be passed on to it.
+    # PostgreSQL also lets one column refer to several columns, but their updates could not cascade to it.
     may_repeat = constraint.on_update is not ReferentialAction.CASCADE
     columns = _positions(table, constraint.columns, may_repeat=may_repeat)
     referenced = _referenced(constraint, parent)
@@ -102,7 +102,7 @@ def _refuse_changes(constraint: ast.ForeignKey) -> None:
 
 
 def _check_lifetimes(table: Table, parent: Table, position: int) -> None:
-    """A temporary table and one that stays cannot refer to each other, since one of them disappears."""
+    """Reject a foreign key between a temporary and a permanent table."""
     if is_temporary(table.schema) != is_temporary(parent.schema):
         kind = "temporary" if is_temporary(table.schema) else "permanent"
         raise InvalidTableDefinitionError(

@@ -1,4 +1,4 @@
-"""Generated columns: what their expressions can contain, and what depends on other columns because of them."""
+"""Generated columns: checks of their expressions, and their dependencies on other columns."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def refuse_default(table: Table, column: Column, action: ast.SetDefault) -> None
 
 
 def without_expression(table: Table, position: int, action: ast.DropExpression, tables: TableNames) -> Column:
-    """The column as an ordinary one, which keeps its values. Raises `InvalidTableDefinitionError` if it already is."""
+    """Make a generated column ordinary, keeping its values. Raises `InvalidTableDefinitionError` if not generated."""
     column = table.columns[position]
     if column.generated is None:
         message = f'column "{column.name}" of relation "{table.name}" is not a stored generated column'

@@ -42,8 +42,8 @@ _CONSTRAINT: Final = "key"
 _NEVER: Final = "false"
 """The condition of a GIN index. It can be declared, so that migrations run, but has no entries."""
 _GIN_IS_EMPTY: Final = (
-    "a GIN index is not used: searches read the whole table. "
-    "An index on an expression, such as ((data ->> 'key')), finds single values"
+    "GIN indexes are not used: searches read the whole table. To find single values, index an expression "
+    "such as ((data ->> 'key'))"
 )
 _MUTABLE_KEY: Final = "functions in index expression must be marked IMMUTABLE"
 _MUTABLE_CONDITION: Final = "functions in index predicate must be marked IMMUTABLE"
@@ -125,13 +125,13 @@ def immutable(stored: ast.StoredExpression, message: str, bind: Callable[[ast.Ex
 
 
 def columns_of(table: Table, index: Index) -> set[int]:
-    """The positions of all columns that the index uses, also in its expressions and its condition."""
+    """The positions of all columns that the index uses, including in its expressions and its condition."""
     used = {column.position for column in index.columns if column.expression is None}
     return used.union(index.included, *(columns_in(text, table) for text in index.expressions))
 
 
 def change_expressions(table: Table, change: Callable[[str], str]) -> Table:
-    """The table with other texts of all expressions that use its columns."""
+    """The table with `change` applied to the text of every expression that uses its columns."""
 
     def changed(text: str | None) -> str | None:
         return text and change(text)

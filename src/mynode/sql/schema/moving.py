@@ -1,4 +1,4 @@
-"""ALTER TABLE ... RENAME TO and SET SCHEMA, and ALTER SCHEMA ... RENAME: they give relations other keys.
+"""ALTER TABLE ... RENAME TO and SET SCHEMA, and ALTER SCHEMA ... RENAME: they change the keys of relations.
 
 Foreign keys and views refer to tables by their keys, so their records change, too.
 """
@@ -55,7 +55,7 @@ def _indexes(table: Table) -> Iterator[str]:
 
 
 def moved(tag: str, catalog: Catalog, keys: Mapping[RelationKey, RelationKey]) -> plan.Move:
-    """The plan that gives relations new keys. `keys` has the new key of each by its old one."""
+    """The plan that gives relations new keys. `keys` maps old keys to new ones."""
     changed = [(old, new) for old in catalog.relations() if (new := _moved(old, keys)) != old]
     return plan.Move(tag, tuple(old for old, _ in changed), tuple(new for _, new in changed))
 
@@ -69,7 +69,7 @@ def _moved_sequence(sequence: Sequence, keys: Mapping[RelationKey, RelationKey])
 
 
 def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, RelationKey]) -> Table | View | Sequence:
-    """The relation with the new keys of itself and of what it refers to."""
+    """The relation with its own key and the keys that it refers to updated."""
     if isinstance(relation, Sequence):
         return _moved_sequence(relation, keys)
     key = keys.get(relation.key, relation.key)

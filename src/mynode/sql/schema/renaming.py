@@ -12,7 +12,7 @@ from mynode.sql.syntax.tokens import tokenize
 
 
 def rename_column(expression: str, old: str, new: str) -> str:
-    """The stored expression with the new name of a column."""
+    """The stored expression with a column renamed."""
     return _rewritten(expression, lambda reference: new if reference.column == old else None, starts_at_table=False)
 
 
@@ -22,7 +22,7 @@ def without_table(expression: str) -> str:
 
 
 def _rewritten(text: str, name: Callable[[ast.ColumnReference], str | None], *, starts_at_table: bool) -> str:
-    """The expression with other names of columns.
+    """The expression with its column names replaced.
 
     Args:
         name: the new name for a reference; None keeps it as it is.

@@ -26,7 +26,7 @@ from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
 _RESERVED: Final = "pg_"
-"""The first letters of the names of PostgreSQL's own schemas."""
+"""The name prefix of PostgreSQL's system schemas."""
 
 
 def create_schema(statement: ast.CreateSchema, tables: TableNames) -> plan.CreateSchema:
@@ -94,7 +94,7 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
 
 
 def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog) -> Iterator[tuple[str, str]]:
-    """What is dropped with the schemas, each with the object that it needs."""
+    """The objects dropped with the schemas, each paired with the object it depends on."""
     keys = {table.key for table in dropped.tables}
     for table in dropped.tables:
         yield f"table {shown(table.key)}", f"schema {table.schema}"

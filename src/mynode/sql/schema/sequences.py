@@ -32,7 +32,7 @@ from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS, SqlType
 
 _NUMBERING: Final = frozenset(("increment", "minvalue", "maxvalue"))
-"""The options after which a sequence continues after its last number."""
+"""When one of these options changes, the sequence continues from its last number."""
 
 
 def create_sequence(statement: ast.CreateSequence, tables: TableNames) -> plan.CreateSequence:
@@ -58,7 +58,7 @@ def new_sequence(name: str, schema: str, type_: SqlType, options: ast.SequenceOp
 def _with_options(
     sequence: relation.Sequence, options: ast.SequenceOptions, *, is_new: bool = False
 ) -> relation.Sequence:
-    """The sequence with other options, which are checked as in PostgreSQL. RESTART is not included."""
+    """The sequence with new options, which are checked as in PostgreSQL. RESTART is not included."""
     numbers = dict(options.numbers)
     type_ = sequence.type if options.type is None else resolve_type(options.type)
     if type_ not in INTEGERS:
@@ -162,7 +162,7 @@ def alter_sequence(
 def changed_sequence(
     sequence: relation.Sequence, options: ast.SequenceOptions, tables: TableNames, tag: str
 ) -> plan.AlterSequence:
-    """The plan that gives a sequence other options. Raises `InvalidParameterValueError`."""
+    """The plan that changes a sequence's options. Raises `InvalidParameterValueError`."""
     after = _owned(_with_options(sequence, options), options, tables)
     numbers = dict(options.numbers)
     restart = numbers.get("restart")
@@ -278,7 +278,7 @@ def without_defaults(
 
 
 def with_sequences(table: Table, definitions: Sequence[ast.ColumnDefinition], tables: TableNames) -> Table:
-    """The table after its last columns, which have these definitions, got the sequences that they need."""
+    """The table with the sequences that its last columns need. `definitions` describes those columns."""
     columns = list(table.columns)
     taken: set[str] = {table.name}
     for place, definition in enumerate(definitions, len(columns) - len(definitions)):
@@ -309,7 +309,7 @@ def numbered(
 
 
 def with_default(column: Column, default: ast.StoredExpression, tables: TableNames) -> Column:
-    """The column with this default. From `nextval('sequence')`, it takes its numbers without a search for each row."""
+    """The column with this default. The sequence of `nextval('sequence')` is resolved now, not for each row."""
     name = _only_sequence(default.expression)
     if name is None or column.type not in INTEGERS:
         return replace(column, default=for_storing(default.text), identity=None, sequence=None)

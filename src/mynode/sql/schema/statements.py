@@ -157,7 +157,7 @@ class Planner:
     def _schema_of(self, statement: ast.CreateTable | ast.CreateTableAs) -> str:
         """The schema of the new table. Notes that IF NOT EXISTS skips an existing one.
 
-        Raises `DuplicateTableError` if an index has the name. IF NOT EXISTS allows that of a table or view only.
+        Raises `DuplicateTableError` if an index has the name. IF NOT EXISTS only skips an existing table or view.
         """
         new, tables = statement.table, self._tables
         schema = tables.schema_for(new)
@@ -177,7 +177,7 @@ class Planner:
         return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data)
 
     def _without_search(self, column: ast.ColumnDefinition) -> ast.ColumnDefinition:
-        """A `tsvector` column keeps its text, so that the rest of a dump with such a table can be loaded."""
+        """Turn a `tsvector` column into TEXT, so that a dump containing one can still be loaded."""
         if column.type.name != "tsvector":
             return column
         message = f'full-text search is not supported yet: column "{column.name}" gets the type text'

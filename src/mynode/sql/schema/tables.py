@@ -63,7 +63,7 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
 
 
 def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryNode) -> Table:
-    """A draft of the table for CREATE TABLE AS. The statement can give the columns of the query other names.
+    """A draft of the table for CREATE TABLE AS. The statement can rename the query's columns.
 
     Raises `SqlSyntaxError`, `DuplicateColumnError`, `InvalidTableDefinitionError` or `ProgramLimitExceededError`.
     """
@@ -89,7 +89,7 @@ def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryN
 
 
 def _checks(statement: ast.CreateTable, table: Table, ids: ColumnIds) -> tuple[Check, ...]:
-    """The CHECK constraints. Those without a name get a default name."""
+    """The CHECK constraints. Unnamed constraints get a default name."""
     checks: list[Check] = []
     taken = {constraint.name for constraint in statement.constraints if constraint.name is not None}
     for constraint in statement.constraints:

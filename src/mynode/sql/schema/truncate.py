@@ -15,7 +15,7 @@ from mynode.sql.syntax import ast
 def plan_truncate(statement: ast.Truncate, tables: TableNames) -> plan.Truncate:
     """The plan of a TRUNCATE. CASCADE adds the tables that refer to the named ones.
 
-    Raises `FeatureNotSupportedError` if such a table is missing without CASCADE.
+    Raises `FeatureNotSupportedError` if such a table is not listed and there is no CASCADE.
     """
     truncated = {table.key: table for table in map(tables.find, statement.tables)}
     waiting = list(truncated.values())

@@ -57,7 +57,7 @@ def create_type(statement: ast.CreateEnum | ast.CreateDomain, tables: TableNames
     else:
         base, type_ = domain_named(statement.type), resolve_column_type(statement.type)
         if base is not None and len(base.lineage()) >= _DEEPEST_DOMAIN:
-            raise ProgramLimitExceededError(f"at most {_DEEPEST_DOMAIN} domains can be based on each other")
+            raise ProgramLimitExceededError(f"domains can be nested at most {_DEEPEST_DOMAIN} deep")
         tag, new = (
             "CREATE DOMAIN",
             UserType(name, type_, statement.not_null, base.default if base else None, id=0, base=base),
@@ -124,7 +124,7 @@ def _type_name(name: ast.TableName) -> ast.TypeName:
 
 
 def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes:
-    """The plan of ALTER TYPE or ALTER DOMAIN. New rules are checked for all rows; a renamed label rewrites them."""
+    """The plan of ALTER TYPE or ALTER DOMAIN. New constraints check all rows; renaming a label rewrites them."""
     action, catalog = statement.action, tables.catalog
     schema, old = find_type(statement.name, tables, only_domain=statement.kind == "domain")
     if isinstance(action, ast.RenameTable):
@@ -190,7 +190,7 @@ class _Change:
 
     @classmethod
     def finding(cls, schema: str, old: UserType) -> _Change:
-        """A change of the name. It shows what depends on the type, because exactly those objects change."""
+        """A trial rename, used to find what depends on the type: exactly those objects change."""
         new = replace(old, name=f"{old.name}'")
         return cls(schema, old, new if old.is_domain else _with_labels(new, old.type.labels))
 
@@ -256,14 +256,15 @@ def _literal(label: str) -> str:
 
 
 def _refuse_label_in_texts(label: str, finding: _Change, catalog: Catalog) -> None:
-    """In stored text, a label looks like any other string. It is renamed only in the defaults of its columns."""
+    """Refuse to rename a label in stored text, where it looks like any string. Defaults of its columns are exempt."""
 
     def check(owner: str, text: str) -> str:
         for string in (token.value for token in tokenize(text) if token.symbol == STRING):
             if string == label or (string.startswith("{") and label in string):
                 raise DependentObjectsError(
                     f'cannot rename the label "{label}" because the definition of {owner} contains it',
-                    hint="Drop the view, index, constraint or default, rename the label, and create it again.",
+                    hint="Drop the view, index, constraint or default, rename the label, then recreate what you "
+                    "dropped.",
                 )
         return text
 

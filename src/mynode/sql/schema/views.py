@@ -1,7 +1,7 @@
 """CREATE VIEW and DROP VIEW: how views are stored, and what depends on them.
 
-A view is stored as the text of its query, in which each `*` is replaced by its columns. It also stores to which tables
-and columns the names in this text refer (`ViewUse`). So a view keeps its meaning when a table gets more columns or new
+A view is stored as the text of its query, in which each `*` is replaced by its columns. It also stores which tables and
+columns the names in this text refer to (`ViewUse`). So a view keeps its meaning when a table gets more columns or new
 names. For example:
 
     CREATE VIEW v AS SELECT * FROM t       stored: SELECT id, name FROM t, where `name` is the column with slot 1 of `t`
@@ -66,7 +66,7 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
     if not is_temporary(schema) and any(is_temporary(used.schema) for used in tables.named.values()):
         tables.notices.append(Notice(f'view "{name}" will be a temporary view'))
         return create_view(replace(statement, view=replace(statement.view, schema=TEMPORARY)), tables, ids)
-    tables.needs.clear()  # Who creates a view needs no privileges on its tables, but who uses it then fails.
+    tables.needs.clear()  # Privileges on the tables are checked when the view is used, not when it is created.
     tables.needs.update(needs)
     names = _column_names(statement, query.columns)
     columns = tuple(map(ViewColumn, names, declared_types(query)))
@@ -107,7 +107,7 @@ def _column_names(statement: ast.CreateView, columns: Sequence[PlanColumn]) -> t
 
 
 def _written_out(text: str, stars: Mapping[int, Sequence[PlanColumn]]) -> str:
-    """The query with each `*`, and TABLE, as the columns that it stands for."""
+    """The query with each `*` and TABLE expanded to its columns."""
     for position in sorted(stars, reverse=True):
         if not stars[position]:
             continue  # a table without columns; columns that it gets later are not in the view, either
