@@ -76,7 +76,7 @@ CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
 
 FIRST_OID: Final = 16_384
-"""The oid of an object is its id and this number. PostgreSQL's own objects have smaller ones."""
+"""An object's oid is its id plus this number. PostgreSQL's built-in objects have smaller oids."""
 FIRST_NAME: Final = "mynode"
 """The name of the first database."""
 _FIRST_ROLE_ID: Final = 16_384
@@ -93,9 +93,9 @@ class Catalog:
     Catalogs of the same database with the same `version` are equal.
 
     Attributes:
-        schemas: all that can have tables, by name.
-        databases: all, by name.
-        roles: all, by name.
+        schemas: all schemas that can have tables, by name.
+        databases: all databases, by name.
+        roles: all roles, by name.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -188,7 +188,7 @@ class Catalog:
         return (table for table in self.tables.values() if table.schema == schema)
 
     def has_relation(self, key: RelationKey) -> bool:
-        """Whether the key is taken. The relations of a schema, with its primary keys, share one namespace."""
+        """Whether the key is taken. The relations of a schema, including its primary keys, share one namespace."""
         if key in self.tables or key in self.views or key in self.sequences:
             return True
         return self.index(key) is not None or self.primary_key(key) is not None
@@ -204,7 +204,7 @@ class Catalog:
 
 
 def _sequences(relations: list[Table | View | Sequence]) -> dict[RelationKey, Sequence]:
-    """All sequences by key. A column that is older than sequences has one that has no record."""
+    """All sequences by key, including those of old columns, which have no sequence record."""
     taken = {relation.key for relation in relations}
     of_columns = [
         column.sequence
@@ -265,14 +265,14 @@ def changes_catalog(transaction: Transaction) -> bool:
 
 
 def read_catalog(transaction: Transaction) -> None:
-    """Let every change of the catalog conflict with the transaction, whose answer depends on the absence of a name."""
+    """Make the transaction conflict with any catalog change, because its result depends on the absence of a name."""
     transaction.get(changed_key(transaction.database))
 
 
 def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
     """Note a change of the catalog. Two transactions that change it conflict, and so names stay unique.
 
-    In the schema of a session's temporary tables, nobody else chooses names.
+    A session's temporary schema is exempt, because nobody else creates names in it.
     """
     if is_temporary(schema):
         transaction.put(temporary_changed_key(transaction.database), b"")
@@ -282,7 +282,7 @@ def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
 
 
 def new_id(transaction: Transaction) -> int:
-    """An id for a table, index or sequence, which nothing else ever had or will have."""
+    """A new id for a table, index or sequence. Ids are never reused."""
     if transaction.take_id is not None:
         return transaction.take_id()
     stored = transaction.get(NEXT_ID)
@@ -306,7 +306,7 @@ def create_table(transaction: Transaction, draft: Table) -> Table:
 
 
 def with_new_sequences(transaction: Transaction, table: Table) -> Table:
-    """The table after its columns' new sequences were created. Raises `DuplicateTableError`."""
+    """Create the new sequences of the table's columns, and return the updated table. Raises `DuplicateTableError`."""
     columns = tuple(
         replace(column, sequence=create_sequence(transaction, column.sequence).copy)
         if column.sequence is not None and column.sequence.id == NO_ID
@@ -424,7 +424,7 @@ def link(transaction: Transaction, key: RelationKey) -> None:
 
 
 def _ranges_beside(key: RelationKey, database: DatabaseId) -> tuple[tuple[bytes, bytes], ...]:
-    """Where the records of the tables are that can refer to this one: temporary tables only refer to each other."""
+    """The key ranges of the tables that can refer to this table. Temporary tables refer only to each other."""
     if is_temporary(schema_of(key)):
         low = table_record_key(relation_key(schema_of(key), ""), database)
         return ((low, low + ABOVE),)
@@ -463,7 +463,7 @@ def change_sequence(transaction: Transaction, sequence: Sequence, users: Iterabl
 
 
 def with_sequence(table: Table, sequence_id: int, sequence: Sequence | None) -> Table:
-    """The table with another definition of a sequence. None: its columns no longer take numbers from it."""
+    """The table with a sequence's definition replaced. With None, its columns stop using the sequence."""
     columns = tuple(
         replace(column, sequence=sequence and sequence.copy, identity=column.identity if sequence else None)
         if column.sequence and column.sequence.id == sequence_id
@@ -502,7 +502,7 @@ def drop_sequence(transaction: Transaction, sequence: Sequence) -> None:
 
 
 def put_schema(transaction: Transaction, schema: Schema) -> None:
-    """Write the record of a schema; one without an id is new, and gets one."""
+    """Write the record of a schema. A new schema gets its id here."""
     if schema.id == NO_ID and schema.name != PUBLIC:
         schema = replace(schema, id=new_id(transaction))
     transaction.put(schema_record_key(schema.name, transaction.database), encode_schema(schema))
@@ -510,7 +510,7 @@ def put_schema(transaction: Transaction, schema: Schema) -> None:
 
 
 def _need_temporary(transaction: Transaction, schema: str) -> None:
-    """Create the schema of a session's temporary tables, if this is one and its first table comes now."""
+    """If this is a session's temporary schema and it does not exist yet, create it."""
     if is_temporary(schema) and transaction.get(schema_record_key(schema, transaction.database)) is None:
         put_schema(transaction, with_owner(transaction, Schema(NO_ID, schema)))
 
@@ -551,7 +551,7 @@ def put_role(transaction: Transaction, role: Role) -> None:
 
 
 def new_role_id(transaction: Transaction) -> int:
-    """An id that no role ever had or will have."""
+    """A new role id. Ids are never reused."""
     return _FIRST_ROLE_ID + new_id(transaction)
 
 
@@ -583,9 +583,9 @@ def put_object(transaction: Transaction, changed: Table | View | Sequence | Sche
 
 
 def mark_access_changed(transaction: Transaction) -> None:
-    """Let this transaction conflict with those of all roles but the first superuser: they may have lost a privilege.
+    """Make concurrent transactions conflict, since their roles may lose a privilege. The first superuser is exempt.
 
-    Privileges on tables are in the records of these, which every transaction reads that uses them.
+    Table privileges do not need this: they are in the table's record, which every transaction using the table reads.
     """
     transaction.get(ACCESS_CHANGED)
     transaction.put(ACCESS_CHANGED, b"")

@@ -25,8 +25,8 @@
 | key column  | position (-1 for an expression); descending, nulls_first (default: false), expression (SQL text)     |
 
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
-default, there are none, but everybody may use `public` and connect to databases. All but uses and columns of keys can
-have a comment. Primary keys and indexes can also have a constraint_comment.
+default there are no grants, but everybody may use `public` and connect to databases. Everything except uses and key
+columns can have a comment. Primary keys and indexes can also have a constraint_comment.
 """
 
 from __future__ import annotations
@@ -143,7 +143,7 @@ def encode_sequence(sequence: Sequence) -> bytes:
 def decode_relation(record: bytes) -> Table | View | Sequence:
     """The table, view or sequence of a record.
 
-    Each change of the catalog reads all records again, and most of them are as before. So the usual ones are kept.
+    Every catalog change rereads all records, most of them unchanged, so records of ordinary size are cached.
     """
     return _decode_usual(record) if len(record) <= _USUAL_BYTES else _decode(record)
 
@@ -244,7 +244,7 @@ def _usual_grants(schema: str) -> tuple[Grant, ...]:
 
 
 def _access(of: Table | View | Sequence | Schema | Database, usual: tuple[Grant, ...] = ()) -> _Fields:
-    """The fields `owner` and `grants`, unless they have their defaults. `usual` is that of the grants."""
+    """The fields `owner` and `grants`, unless they have their defaults. `usual` holds the default grants."""
     owner = {} if of.owner == SUPERUSER_ID else {"owner": of.owner}
     return owner | ({} if of.grants == usual else {"grants": [tuple(grant) for grant in of.grants]})
 
@@ -304,7 +304,7 @@ def _decode_column(fields: _Fields, table: RelationKey) -> Column:
 
 
 def _usual_sequence(table: RelationKey, column: Column, counter: int, first: int) -> Sequence | None:
-    """The sequence of a column of which a record has only these two numbers; None if the column has no integers."""
+    """The sequence of a column whose record stores only these two numbers; None if it is not an integer column."""
     if column.type not in MOST:
         return None
     name, most = f"{name_of(table)}_{column.name}_seq", MOST[column.type]
@@ -342,8 +342,8 @@ _TYPE_NAMES: Final = {
 }
 """The types that have a different name in catalog records.
 
-The first versions had integers of 64 bits only, as INTEGER, and floats of 64 bits only, as FLOAT. In records these
-names keep their meaning for ever, so that equal tables have equal records whatever version has made them.
+Early versions had only 64-bit integers (INTEGER) and 64-bit floats (FLOAT). In records these names keep that meaning,
+so that equal tables have equal records whichever version wrote them.
 """
 _TYPES: Final = {"INTEGER": BIGINT, "FLOAT": FLOAT, "BPCHAR": BPCHAR}
 

@@ -14,9 +14,9 @@ from mynode.relation.schema import Index, Table
 from mynode.values.types import Row
 
 Compute: TypeAlias = Callable[[Row], Row | None]
-"""From a row of the table to the values of those columns of an index that are expressions.
+"""Computes an index's expression columns from a table row.
 
-None if a partial index does not have the row. Raises the `SqlError` of an expression.
+Returns None if a partial index does not have the row. Raises the `SqlError` of an expression.
 """
 
 

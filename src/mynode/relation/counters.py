@@ -70,7 +70,7 @@ class NumberPool:
         return numbers.popleft() if numbers else None
 
     def give_back(self, counter: int, numbers: list[int]) -> None:
-        """Return numbers that nobody has seen, in the order in which they were taken."""
+        """Put unused numbers back, given in the order in which they were taken."""
         self._numbers.setdefault(counter, deque()).extendleft(reversed(numbers))
 
     def count(self, counter: int) -> int:

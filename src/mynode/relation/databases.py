@@ -1,7 +1,7 @@
 """Databases: each has tables and views of its own, and all share the cluster's raft log, transactions and users.
 
-A database is a name space for tables. Their ids are unique in the whole cluster, so rows and indexes need not know to
-which one they belong. What a transaction reads by name is in its `Transaction.database`.
+A database is a namespace for tables. Their ids are unique in the whole cluster, so rows and indexes need not know which
+database they belong to. A transaction resolves names in its `Transaction.database`.
 
 | name                              | database                                                                      |
 |-----------------------------------|-------------------------------------------------------------------------------|
@@ -43,14 +43,15 @@ def find_database(transaction: Transaction, name: str) -> DatabaseId:
     record = transaction.get(database_key(name))
     if record is None:
         raise InvalidCatalogNameError(
-            f'database "{name}" does not exist', hint=f'Use CREATE DATABASE; "{FIRST_NAME}" is always there.'
+            f'database "{name}" does not exist',
+            hint=f'Create it with CREATE DATABASE. The database "{FIRST_NAME}" always exists.',
         )
     found: DatabaseId = msgpack.unpackb(record)
     return found
 
 
 def create_database(transaction: Transaction, name: str) -> DatabaseId:
-    """Returns its id. Raises `DuplicateDatabaseError`."""
+    """Create a database and return its id. Raises `DuplicateDatabaseError`."""
     known = databases(transaction)
     if name in known or name in ALSO_FIRST:
         raise DuplicateDatabaseError(f'database "{name}" already exists')
@@ -60,13 +61,13 @@ def create_database(transaction: Transaction, name: str) -> DatabaseId:
 
 
 def drop_database(transaction: Transaction, name: str) -> None:
-    """Drop the database with all that it has.
+    """Drop the database and everything in it.
 
-    Whoever uses it conflicts, as every transaction has read its record.
+    Concurrent transactions in that database conflict, because each has read its record.
 
     Raises:
-        InvalidCatalogNameError: there is none.
-        ObjectInUseError: the transaction is in it, or it is the first.
+        InvalidCatalogNameError: the database does not exist.
+        ObjectInUseError: it is the current database or the first database.
     """
     database, here = find_database(transaction, name), transaction.database
     if database in (here, FIRST_DATABASE):

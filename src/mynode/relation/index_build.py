@@ -109,7 +109,7 @@ def create_index(transaction: Transaction, table: Table, draft: Index) -> None:
 
 
 def unfinished(table: Table, draft: Index) -> Index | None:
-    """The index of the table that is being built as `draft` describes it, if there is one."""
+    """The table's unfinished index that matches `draft`, if there is one."""
     index = table.index(draft.name)
     if index is not None and not index.is_ready and replace(draft, id=index.id, is_ready=False) == index:
         return index
@@ -134,7 +134,7 @@ def progress(transaction: Transaction, table: Table, index: Index) -> bytes:
 def add_batch(transaction: Transaction, table: Table, index: Index, low: bytes, most_rows: int) -> None:
     """Add the entries of the rows from `low` on, and record the progress. The transaction must have no other writes.
 
-    The range behind the last row does not enter the read set: whoever inserts a row there adds its entry.
+    The range after the last row does not enter the read set: whoever inserts a row there adds its entry.
 
     Raises:
         UniqueViolationError: two rows have the same values.

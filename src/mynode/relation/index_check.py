@@ -12,7 +12,7 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 
 MOST_PROBLEMS = 10
-"""The most problems that are listed for one index."""
+"""The maximum number of problems listed for one index."""
 
 
 def check_indexes(view: ReadView) -> list[str]:
@@ -34,7 +34,7 @@ def _check_table(view: ReadView, table: Table) -> Iterator[str]:
 
 
 def _missing(view: ReadView, rows: TableRows, entries: IndexEntries) -> Iterator[str]:
-    """Rows without their entry. While the index is built, only rows before the one with which the build continues."""
+    """Rows that lack their entry. During a build, only the rows that the build has passed are checked."""
     end = rows.high if entries.index.is_ready else view.get(entries.prefix) or rows.low
     for key, record in view.scan(rows.low, end):
         entry = entries.key(rows.decode(record), key)

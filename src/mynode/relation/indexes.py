@@ -71,7 +71,7 @@ class IndexEntries:
             raise _duplicate(self._table, self.index.name, self._shown(row))
 
     def add_existing(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
-        """As `add`, for a row that is older than the index; the error has another text."""
+        """Like `add`, for a row that is older than the index. Only the error message differs."""
         if not self._add(transaction, row, row_key):
             raise UniqueViolationError(
                 f'could not create unique index "{self.index.name}"',
@@ -90,7 +90,7 @@ class IndexEntries:
         """Remove the row's entry.
 
         While a unique index is being built, two rows can have the same values. Only one of them has its entry then, and
-        the build has not reached the other yet. So the entry is removed only if it is that of this row.
+        the build has not reached the other yet. So the entry is removed only if it belongs to this row.
         """
         key = self._key(row, row_key)
         if self.index.is_ready or not self.index.is_unique or transaction.get(key) == row_key:
@@ -99,7 +99,7 @@ class IndexEntries:
     def keep(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """While the index is being built, add the entry of a row that is changed in other columns, if it is missing.
 
-        If another row has the same values, this is no error here: the build will find it.
+        If another row has the same values, this is not an error here: the build will find it.
         """
         key = self._key(row, row_key)
         if not self.index.is_unique or transaction.get(key) is None:
@@ -187,7 +187,7 @@ def entries_of(table: Table, index: Index) -> IndexEntries:
 
 
 def _places(table: Table, index: Index) -> list[int]:
-    """Where a row has the values of the index's columns. Those of expressions are after the table's columns."""
+    """The positions of the index's values in a row. Expression values follow the table's columns."""
     computed = count(len(table.columns))
     return [column.position if column.expression is None else next(computed) for column in index.columns]
 

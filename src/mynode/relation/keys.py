@@ -72,7 +72,7 @@ def database_key(name: str) -> bytes:
 
 
 def _names(database: DatabaseId) -> bytes:
-    """The prefix of what a database has by name. Ids of tables are unique in the whole cluster."""
+    """The key prefix of a database's named objects. Table ids need none: they are unique in the cluster."""
     return CATALOG if database == FIRST_DATABASE else _DATABASE.pack(CATALOG, b"d", database)
 
 
@@ -82,12 +82,12 @@ def changed_key(database: DatabaseId) -> bytes:
 
 
 def temporary_changed_key(database: DatabaseId) -> bytes:
-    """The key that all changes of temporary tables write, instead."""
+    """The key that changes of temporary tables write instead of `changed_key`."""
     return changed_key(database) + b"t"
 
 
 def tables_range(database: DatabaseId) -> tuple[bytes, bytes]:
-    """Where the records of all tables and views of a database are: from the first key up to the second."""
+    """The half-open key range of a database's table and view records."""
     prefix = _names(database)
     return prefix + _TABLES, prefix + _TABLES_END
 
@@ -98,7 +98,7 @@ def table_record_key(key: RelationKey, database: DatabaseId) -> bytes:
 
 
 def schemas_range(database: DatabaseId) -> tuple[bytes, bytes]:
-    """Where the records of all schemas of a database are: from the first key up to the second."""
+    """The half-open key range of a database's schema records."""
     prefix = _names(database)
     return prefix + _SCHEMAS, prefix + _TABLES
 

@@ -16,13 +16,13 @@ class KnownCatalog:
     """The last catalog of a database that a statement used.
 
     Attributes:
-        checked_at: the newest version for which it is known that its catalog is this one.
+        checked_at: the newest version known to have this catalog.
     """
 
     catalog: Catalog
     checked_at: Version
 
     def may_differ(self, view: ReadView) -> bool:
-        """Whether the view can have another catalog. This is fast, and usually false."""
+        """Whether the view may have a different catalog. This is fast, and usually false."""
         version = self.catalog.version
         return view.version < version or view.newest_exceeds(CATALOG, CATALOG_END, version)

@@ -1,4 +1,4 @@
-"""Schemas: how the catalog names a relation, and where names without a schema are searched.
+"""Schemas: how the catalog names a relation, and where names without a schema are looked up.
 
 A relation is a table, a view, a sequence or an index. Its key consists of its schema and its name. In `public`, the key
 is the name alone, because databases that are older than schemas have all their tables there:
@@ -13,8 +13,8 @@ is the name alone, because databases that are older than schemas have all their 
     CREATE TABLE city (...)   ─►  in the first of these schemas that exists
 
 Temporary tables are in a schema of their session, such as `pg_temp_2_8d0c4b71a3f0` on node 2. The session's statements
-can call it `pg_temp`. It comes first on the session's path, unless `search_path` gives `pg_temp` another place. The
-node drops it when the session has ended (`actors.sweeper`).
+can call it `pg_temp`. It comes first on the session's path, unless `search_path` lists `pg_temp` elsewhere. The node
+drops it when the session has ended (`actors.sweeper`).
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def relation_key(schema: str, name: str) -> RelationKey:
 
 
 def qualified(schema: str, name: str) -> str:
-    """A name with its schema, also if this is `public`. Syntax trees have such names where the schema is written."""
+    """A name with its schema, even for `public`. Syntax trees use this form where the text names the schema."""
     return f"{schema}{_SEPARATOR}{name}"
 
 
@@ -61,7 +61,7 @@ def name_of(key: RelationKey) -> str:
 
 
 def is_temporary(schema: str) -> bool:
-    """Whether the schema is that of a session's temporary tables."""
+    """Whether this is a session's temporary schema."""
     return schema.startswith(f"{TEMPORARY}_")
 
 
@@ -75,7 +75,7 @@ DEFAULT_PATH: Final = '"$user", public'
 def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
     """The schemas that a value of the setting `search_path` names. Raises `InvalidParameterValueError`.
 
-    `user`: the current role, and so the schema that `"$user"` means.
+    `user` is the current role, whose name replaces `"$user"`.
     """
     found: list[str] = []
     start = 0
@@ -111,5 +111,5 @@ def with_temporary(path: SearchPath, schema: str) -> SearchPath:
 
 
 def real_schema(name: str) -> str:
-    """The schema that a statement means by this name: for `pg_temp`, that of the session's temporary tables."""
+    """The schema that a name refers to; `pg_temp` resolves to the session's temporary schema."""
     return next(filter(is_temporary, search_path()), name) if name == TEMPORARY else name

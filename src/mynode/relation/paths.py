@@ -27,7 +27,7 @@ from mynode.values.key_codec import (
 from mynode.values.types import INTEGERS, Value
 
 KeyEncoder: TypeAlias = Callable[[Sequence[Value]], bytes]
-"""From the values of the first columns, or of all, to the prefix of the keys of all rows with these values."""
+"""Encodes values of a path's leading columns as the key prefix of all rows with these values."""
 
 KeyLimits: TypeAlias = tuple[bytes, bytes]
 """low <= key < high"""
@@ -48,7 +48,7 @@ class AccessPath(Frozen):
     """An order in which a table's rows can be read.
 
     Attributes:
-        name: of the index or of the primary key.
+        name: the name of the index or of the primary key.
         index_id: None for the primary key.
         is_unique: no two rows have the same values in the columns, unless one of the values is NULL.
         prefix: all keys of the path begin with it.
@@ -127,7 +127,7 @@ def primary_path(table: Table) -> AccessPath | None:
 
 
 def access_paths(table: Table) -> tuple[AccessPath, ...]:
-    """The paths over the table's columns with all rows: first the primary key, then the indexes that are ready."""
+    """The paths on plain columns that cover all rows: first the primary key, then the ready indexes."""
     primary = primary_path(table)
     indexes = tuple(path_of(table, index) for index in table.indexes if index.is_ready and not index.expressions)
     return indexes if primary is None else (primary, *indexes)

@@ -1,7 +1,8 @@
 """Roles, and what they may do. All databases share them.
 
-A role that can log in is a user. A role can be a member of others, and then may do what these may. Objects have one
-owner, who may do everything with them, and privileges of other roles. As in PostgreSQL, a letter stands for each:
+A role that can log in is a user. A role can be a member of others, and then has their privileges. Each object has an
+owner, who may do anything with it, and can grant privileges to other roles. As in PostgreSQL, each privilege has a
+letter:
 
 | letter | privilege  | on               | letter | privilege | on                  |
 |--------|------------|------------------|--------|-----------|---------------------|
@@ -11,7 +12,7 @@ owner, who may do everything with them, and privileges of other roles. As in Pos
 | d      | DELETE     | tables, views    | C      | CREATE    | schemas, databases  |
 | D      | TRUNCATE   | tables, views    | c, T   | CONNECT, TEMPORARY | databases  |
 
-A star behind a letter means that the role may give this privilege to others.
+A star after a letter means that the role may give this privilege to others.
 
 The superuser `mynode` always exists. It has a record only if it has a password or default privileges.
 """
@@ -27,11 +28,11 @@ import msgpack
 
 SUPERUSER: Final = "mynode"
 SUPERUSER_ID: Final = 10
-"""As PostgreSQL's first user."""
+"""The same oid as PostgreSQL's bootstrap superuser."""
 ALSO_SUPERUSER: Final = "postgres"
 """The superuser's name in scripts for PostgreSQL. It means `mynode` unless there is a role with this name."""
 OPERATOR: Final = "mynode_operator"
-"""Its members may change the cluster: members, leader, settings; and make backups."""
+"""Members of this role may make backups and change the cluster's membership, leader and settings."""
 EVERYBODY: Final = 0
 """The id that stands for all roles: PUBLIC."""
 
@@ -55,7 +56,7 @@ OF_SCHEMAS: Final = "UC"
 OF_DATABASES: Final = "CTc"
 SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, USAGE, CREATE, CONNECT, TEMPORARY = "rawdDxUCcT"
 OWNERSHIP: Final = ""
-"""In place of a privilege: only the owner may do it."""
+"""Used instead of a privilege for actions that only the owner may take."""
 
 
 class Grant(NamedTuple):
@@ -90,7 +91,7 @@ class Role:
     Attributes:
         password: a verifier; see `base.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
-        inherits: it may do what the roles may in which it is a member. Otherwise, it must use SET ROLE.
+        inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
         defaults: set by ALTER DEFAULT PRIVILEGES.
     """
 
@@ -143,13 +144,14 @@ def decode_role(record: bytes) -> Role:
 
 
 class Identity(NamedTuple):
-    """On whose behalf a statement runs. All three names are the same unless the session has changed the others.
+    """The user on whose behalf a statement runs. All three names are the same unless the session has changed the
+    others.
 
     Attributes:
         login: the user whose password or certificate was checked.
         user: set by SET SESSION AUTHORIZATION.
         role: set by SET ROLE. Its privileges count.
-        login_id: the id that `login` had then, so that a new role with the same name does not count; None for any.
+        login_id: the id that `login` had at login, so that a new role with the same name does not count; None for any.
     """
 
     login: str
@@ -172,7 +174,7 @@ def use_identity(new: Identity) -> None:
 
 
 def encode_identity(who: Identity) -> bytes | None:
-    """The identity for another node. That of the superuser is None."""
+    """Encode an identity for another node. The superuser's is encoded as None."""
     encoded: bytes | None = None if who is FIRST_IDENTITY else msgpack.packb(who)
     return encoded
 
@@ -191,14 +193,14 @@ def role_with(roles: Roles, role_id: int) -> Role | None:
 
 
 def id_of(roles: Roles, name: str) -> int:
-    """The id of the role with this name, or one that no role has."""
+    """The id of the role with this name; an unused id if there is no such role."""
     return roles[name].id if name in roles else EVERYBODY
 
 
 def reached(roles: Roles, role: Role, *, by_set_role: bool = False) -> frozenset[int]:
-    """The ids of all roles whose privileges a role has: its own, and those in which it is a member, at any distance.
+    """The ids of the roles whose privileges a role has: itself, and the roles it is a direct or indirect member of.
 
-    `by_set_role` includes those that it has only after SET ROLE.
+    `by_set_role` adds the roles that it can use only after SET ROLE.
     """
     found = {role.id: role}
     waiting = [role]
@@ -237,7 +239,7 @@ def privileges_of(grants: Iterable[Grant], role: int) -> dict[str, bool]:
 
 
 def letters(privileges: str) -> Iterator[tuple[str, bool]]:
-    """The letters of some privileges, each with whether a star follows."""
+    """Each privilege letter, and whether a star follows it."""
     for place, letter in enumerate(privileges):
         if letter != "*":
             yield letter, privileges[place + 1 : place + 2] == "*"

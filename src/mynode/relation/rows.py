@@ -26,7 +26,7 @@ class TableRows:
 
     Attributes:
         low, high: the keys of all rows are in low <= key < high.
-        encode_key: from the values of the primary key to the key of the row. Fewer values give the prefix of all rows
+        encode_key: maps primary key values to the key of the row. Fewer values give the prefix of all rows
             that begin with them. Without a primary key, it is undefined.
         encode, decode: from a row to its record, and back. `encode` raises `ProgramLimitExceededError`.
         arrange: see `records.arranger`.
@@ -97,8 +97,8 @@ class TableRows:
     def update(self, transaction: Transaction, key: bytes, row: Row) -> Sequence[IndexEntries]:
         """Replace the row at `key`, which the transaction has read.
 
-        Returns the indexes in which the row has other values than before. They have no entry of the row now; the caller
-        adds it when the statement has changed all its rows. So `UPDATE t SET id = 3 - id` can exchange the ids 1 and 2.
+        Returns the indexes in which the row's values changed. They have no entry for the row now; the caller adds it
+        when the statement has changed all its rows. So `UPDATE t SET id = 3 - id` can exchange the ids 1 and 2.
         """
         if not self.indexes:
             transaction.put(key, self.encode(row))

@@ -21,8 +21,7 @@ from mynode.values.types import SqlType, Value
 class Identity(Enum):
     """How a column takes numbers from a sequence: INSERT may give it a value, unless it is ALWAYS.
 
-    SERIAL is no identity column for clients: its default is `nextval` of the sequence. Each column of the type `serial`
-    has such a default.
+    Clients see a SERIAL column not as an identity column, but as a column with a `nextval` default.
     """
 
     ALWAYS = "ALWAYS"
@@ -52,9 +51,9 @@ class Sequence(Frozen):
         counter: the id of the counter, see `counters`. To continue with another number, a sequence gets a new counter,
             so that no node uses numbers that it has drawn from the old one.
         start: where RESTART begins.
-        cache: only stored: nodes always reserve many numbers at once.
-        belongs_to: the table, and the slot of the column, with which the sequence is dropped. Who may use the table may
-            use the sequence; `owner` and `grants` count only without it.
+        cache: stored but ignored, because nodes always reserve many numbers at once.
+        belongs_to: the table and column slot that own the sequence, which is dropped with them. Anyone who may use the
+            table may use the sequence; `owner` and `grants` apply only to a sequence without a table.
     """
 
     id: int
@@ -85,7 +84,7 @@ class Sequence(Frozen):
         return relation_key(self.schema, self.name)
 
     def number(self, count: int) -> int | None:
-        """What the number `count` of the counter stands for; None if the sequence has reached its end."""
+        """The sequence value for the counter value `count`; None if the sequence is exhausted."""
         number = self.first + (count - 1) * self.increment
         if self.minimum <= number <= self.maximum:
             return number
@@ -105,7 +104,7 @@ class Column(Frozen):
         slot: the index of the column's value in a row's record; see `records`.
         default: SQL text of the expression for rows without a value in this column; None means NULL.
         generated: SQL text of the expression that computes a generated column from others of the same row.
-        domain: a copy of the column's domain, if it has one. Then `type` is that of the domain's values.
+        domain: a copy of the column's domain, if it has one. Then `type` is the domain's underlying type.
         identity: set if the column takes a number from `sequence` where no value is given.
         missing: the column's value in rows that were written before the column was added.
         comment: set by COMMENT ON.
@@ -207,7 +206,7 @@ class ForeignKey(Frozen):
         table: the key of the referenced table.
         referenced: the names of its columns. In some order, they are its primary key or a unique index.
         match_full: either all columns must be NULL, or none.
-        deferrable: SET CONSTRAINTS may say that it counts only when the transaction ends.
+        deferrable: SET CONSTRAINTS may postpone the check until the transaction ends.
         deferred: the check is deferred by default.
     """
 
@@ -240,7 +239,7 @@ class Table(Frozen):
         referenced_by: keys of the tables with foreign keys to this one, in code-point order; can include its own.
         indexes: in the order of their creation, including those of UNIQUE constraints.
         owner: the id of a role. For privileges, see `roles`.
-        on_commit: only of temporary tables, see `temporary`. None: they keep their rows.
+        on_commit: only for temporary tables, see `temporary`. None: they keep their rows.
 
     Invariants: columns have different names, and different slots below `slots`.
     """
@@ -339,7 +338,7 @@ class UserType(Frozen):
     """A type of a schema: an enumerated type, or a domain.
 
     Attributes:
-        type: the enumerated type itself, or that of the domain's values.
+        type: the enumerated type itself, or the domain's underlying type.
         not_null, default, checks: the rules of a domain. In conditions, VALUE stands for the value.
         id: the oid of a domain, which is 0 until it is stored; None for an enumerated type.
         base: a copy of the domain on which this one is based, if there is one.
@@ -371,7 +370,7 @@ class UserType(Frozen):
 
 
 class Schema(Frozen):
-    """A namespace for relations. `id` is never used again after the schema is dropped; that of `public` is `NO_ID`."""
+    """A namespace for relations. `id` is never used again after the schema is dropped; `public` has `NO_ID`."""
 
     id: int
     name: str
@@ -382,7 +381,7 @@ class Schema(Frozen):
 
 
 class Database(Frozen):
-    """A database. At first, everybody can connect."""
+    """A database. By default, everybody can connect."""
 
     id: DatabaseId = FIRST_DATABASE
     name: str = "mynode"
@@ -393,7 +392,7 @@ class Database(Frozen):
 NO_ID = 0
 """The id of a table, index or sequence that is not in the catalog yet."""
 FIRST_SCHEMA = Schema(NO_ID, PUBLIC, grants=(Grant(EVERYBODY, USAGE),))
-"""The schema `public`, unless it has a record."""
+"""The schema `public` as it is while no record overrides it."""
 
 
 def new_table(name: str, columns: tuple[Column, ...], primary_key: PrimaryKey | None, schema: str = PUBLIC) -> Table:

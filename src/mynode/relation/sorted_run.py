@@ -1,8 +1,8 @@
-"""Adds the index entries of many rows in the order of the index. That is several times as fast as in the order of rows.
+"""Adds the index entries of many rows in index order, which is several times faster than row order.
 
-In the order of rows, each entry lands in another leaf of the tree, which every node must copy. So a build first reads
-many rows, in chunks, and merges their sorted entries into batches. An entry is right only while its row is unchanged.
-So each batch reads the ranges of all chunks, and gives up those that others have changed:
+In row order, each entry lands in a different leaf of the tree, which every node must copy. So a build first reads many
+rows, in chunks, and merges their sorted entries into batches. An entry is right only while its row is unchanged. So
+each batch reads the ranges of all chunks, and abandons the chunks that other transactions have changed:
 
     chunks        rows 1-3: red blue pink      rows 4-6: cyan gold aqua
     batch 1       aqua 6, blue 2, cyan 4
@@ -33,7 +33,7 @@ _OVERHEAD_BYTES = 150
 
 
 class SortedRun:
-    """The entries of the rows from `low` up to `end`. In `view`, the index must already be being built.
+    """The entries of the rows from `low` up to `end`. In `view`, the index must already be marked as building.
 
     Invariant: no row in `_chunks` has changed between that view and `_version`. Each entry of these rows is committed,
     or in `_batch`, or in `_rest`.
@@ -46,7 +46,7 @@ class SortedRun:
         self._is_unique = index.is_unique
         self._version = view.version
         self._chunks: dict[bytes, bytes] = {}
-        """Where each chunk ends, by where it begins."""
+        """Maps the start key of each chunk to its end key."""
         self._batch: list[tuple[bytes, bytes, bytes]] = []
         """Entries, each with the key of its row and the beginning of its chunk."""
         found, size, chunks = view.scan(low, rows.high), 0, []
@@ -98,11 +98,11 @@ class SortedRun:
                 return
 
     def committed(self) -> None:
-        """The last batch is committed."""
+        """Note that the last batch was committed."""
         self._batch.clear()
 
     def skip(self, progress: bytes) -> bytes:
-        """Once no entries are left: where the complete chunks end that `progress` lies in, or `progress` itself."""
+        """Advance `progress` past the complete chunks that it lies in, if any. Call this once no entries are left."""
         for low, high in self._chunks.items():
             if low <= progress < high:
                 progress = high

@@ -1,4 +1,4 @@
-"""Temporary tables at the end of a transaction, and those that their sessions have left.
+"""ON COMMIT actions of temporary tables, and finding the tables that ended sessions left behind.
 
 A temporary table is a table like any other, in a schema of its session (`names`). ON COMMIT says what becomes of it:
 
@@ -23,9 +23,9 @@ from mynode.relation.schema import OnCommit
 
 
 def before_commit(transaction: Transaction, catalog: Catalog, schema: str) -> None:
-    """Carry out what the temporary tables in this schema say about COMMIT.
+    """Carry out the ON COMMIT actions of the temporary tables in this schema.
 
-    `catalog`: as the transaction sees it. Nothing may be read or undone in the transaction afterwards.
+    `catalog` is the transaction's catalog. Nothing may be read or undone in the transaction afterwards.
     """
     for table in [table for table in catalog.tables.values() if table.schema == schema]:
         if table.on_commit is OnCommit.DELETE_ROWS:
@@ -41,7 +41,7 @@ def before_commit(transaction: Transaction, catalog: Catalog, schema: str) -> No
 
 
 def temporary_schemas(view: ReadView) -> Iterator[tuple[str, str]]:
-    """The schemas of temporary tables, of all sessions: the names of their databases, and their own."""
+    """The temporary schemas of all sessions, as pairs of database name and schema name."""
     for database, number in databases(view).items():
         for name in _names(view, number):
             yield database, name

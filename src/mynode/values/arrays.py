@@ -4,8 +4,8 @@
     ARRAY[[1, 2], [3, 4]]    ((1, 2), (3, 4))    {{1,2},{3,4}}
     ARRAY['a b', 'NULL']     ('a b', 'NULL')     {"a b","NULL"}
 
-The text form is that of PostgreSQL. An element is in double quotes if it is empty, is the word NULL, or contains a
-space, a comma, a brace, a quote or a backslash. In quotes, a backslash stands before each quote and backslash.
+The text form is PostgreSQL's. An element is in double quotes if it is empty, is the word NULL, or contains a space, a
+comma, a brace, a quote or a backslash. In quotes, a backslash precedes each quote and backslash.
 
 Subscripts begin at 1, or at 0 in a `Vector`. Arrays with other lower bounds, such as `[5:6]={1,2}`, are not supported.
 """
@@ -142,7 +142,7 @@ def nested(parts: tuple[Any, ...]) -> Array:
 
 
 def format_array(array: Array, format_value: Callable[[Value], str]) -> str:
-    """The text form of an array. `format_value` returns that of an element."""
+    """The text form of an array. `format_value` formats one element."""
     if isinstance(array, Vector):
         return " ".join(map(format_value, array))
 
@@ -172,7 +172,7 @@ def parse_array(text: str, parse_element: Callable[[str], Value]) -> Array:
     """
     bounds = _BOUNDS.match(text)
     if bounds and any(int(lower) != 1 for lower in _LOWER_BOUNDS.findall(bounds.group(1))):
-        raise FeatureNotSupportedError("arrays begin with the element 1")
+        raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
     start = bounds.end() if bounds else 0
     try:
         return _parsed(text, start, parse_element)

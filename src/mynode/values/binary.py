@@ -55,7 +55,7 @@ def from_escaped(text: str) -> bytes | None:
 def _from_octal(part: bytes) -> bytes:
     """Replaces the three octal digits at the beginning by their byte. Raises `ValueError`."""
     if not _OCTAL.match(part):
-        raise ValueError("no octal number")
+        raise ValueError("not an octal number")
     return bytes((int(part[:3], 8),)) + part[3:]
 
 

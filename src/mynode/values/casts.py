@@ -2,31 +2,31 @@
 
 | from → to                                        | happens         | how                                    |
 |--------------------------------------------------|-----------------|----------------------------------------|
-| UNKNOWN → any                                    | by itself       | the text form is read                  |
-| SMALLINT → INTEGER → BIGINT                      | by itself       | the same                               |
+| UNKNOWN → any                                    | implicitly      | the text form is read                  |
+| SMALLINT → INTEGER → BIGINT                      | implicitly      | the same                               |
 | BIGINT → INTEGER → SMALLINT                      | on assignment   | the same, 22003 if it is too large     |
-| integers → NUMERIC, REAL, FLOAT, OID             | by itself       | exact; the nearest float               |
-| NUMERIC → REAL, FLOAT                            | by itself       | the nearest float, 22003 if this is infinite |
-| REAL → FLOAT                                     | by itself       | exact                                  |
+| integers → NUMERIC, REAL, FLOAT, OID             | implicitly      | exact; the nearest float               |
+| NUMERIC → REAL, FLOAT                            | implicitly      | the nearest float, 22003 if this is infinite |
+| REAL → FLOAT                                     | implicitly      | exact                                  |
 | FLOAT → REAL                                     | on assignment   | the nearest, 22003 if this is infinite |
-| DATE → TIMESTAMP, TIMESTAMPTZ                    | by itself       | midnight                               |
-| TIMESTAMP → TIMESTAMPTZ                          | by itself       | it is a time in the session's zone     |
-| TIME → INTERVAL, TIMETZ                          | by itself       | since midnight; in the session's zone  |
+| DATE → TIMESTAMP, TIMESTAMPTZ                    | implicitly      | midnight                               |
+| TIMESTAMP → TIMESTAMPTZ                          | implicitly      | it is a time in the session's zone     |
+| TIME → INTERVAL, TIMETZ                          | implicitly      | since midnight; in the session's zone  |
 | REAL, FLOAT → NUMERIC                            | on assignment   | 6, 15 significant digits               |
 | REAL, FLOAT → integers                           | on assignment   | rounded half to even, 22003            |
 | NUMERIC → integers                               | on assignment   | rounded half away from zero, 22003     |
 | OID → INTEGER, BIGINT                            | on assignment   | the same, 22003 if it is too large     |
 | TIMESTAMP → DATE; TIMESTAMPTZ → DATE, TIMESTAMP  | on assignment   | the day and time in the session's zone |
-| texts (TEXT, VARCHAR, BPCHAR …) → one another    | by itself       | the same; BPCHAR has no spaces at its end |
+| texts (TEXT, VARCHAR, BPCHAR …) → one another    | implicitly      | the same; BPCHAR has no spaces at its end |
 | any → texts                                      | on assignment   | the text form                          |
 | TIMESTAMP, TIMETZ, INTERVAL → TIME; TIMESTAMPTZ → TIME, TIMETZ | on assignment | the time of day          |
-| BOOLEAN ↔ integers                               | only if asked   | false is 0, true is 1; every other number true |
-| texts → any                                      | only if asked   | the text form is read                  |
+| BOOLEAN ↔ integers                               | explicitly      | false is 0, true is 1; every other number true |
+| texts → any                                      | explicitly      | the text form is read                  |
 | JSON ↔ JSONB                                     | on assignment   | the canonical text; the same           |
-| JSONB → BOOLEAN, numbers                         | only if asked   | a document that is such a value        |
-| enumerated types → texts; texts → enumerated types | on assignment; only if asked | the label |
+| JSONB → BOOLEAN, numbers                         | explicitly      | a document that is such a value        |
+| enumerated types → texts; texts → enumerated types | on assignment; explicitly | the label |
 | array → array                                    | as their elements are | element by element               |
-| REGCLASS, REGTYPE … ↔ OID                        | by itself       | the same number                        |
+| REGCLASS, REGTYPE … ↔ OID                        | implicitly      | the same number                        |
 """
 
 from __future__ import annotations
@@ -156,7 +156,7 @@ def check_oid(value: int) -> int:
 
 
 def float_to_integer(value: float, target: SqlType) -> int:
-    """The nearest integer; halves go to the even one: 2.5 becomes 2.
+    """The nearest integer, with ties rounded to even: 2.5 becomes 2.
 
     Raises `NumericOutOfRangeError` for NaN, infinities and numbers that do not fit the type.
     """
@@ -166,7 +166,7 @@ def float_to_integer(value: float, target: SqlType) -> int:
 
 
 def numeric_to_integer(value: Decimal, target: SqlType) -> int:
-    """The nearest integer; halves go away from zero: 2.5 becomes 3. Raises `NumericOutOfRangeError`."""
+    """The nearest integer, with ties rounded away from zero: 2.5 becomes 3. Raises `NumericOutOfRangeError`."""
     if not value.is_finite():
         raise NumericOutOfRangeError(f"cannot convert {'NaN' if value != value else 'infinity'} to {target}")
     if value.adjusted() > _MOST_INTEGER_DIGITS:
@@ -183,7 +183,7 @@ def numeric_to_float(value: Decimal) -> float:
 
 
 def real_to_numeric(value: float) -> Decimal:
-    """The 6 significant digits that every REAL has."""
+    """The REAL as a NUMERIC, rounded to the 6 significant digits that a REAL guarantees."""
     return from_float(value, 6)
 
 
@@ -204,7 +204,7 @@ _TO_TEXTS: Final[dict[SqlType, Converter]] = {
 
 
 def _needs_catalog(value: Value) -> Value:
-    unreachable(f"{value!r} can be looked up by a statement only")
+    unreachable(f"{value!r} can be looked up only by a statement")
 
 
 _NOT_TEXTS: Final = (*(type_ for type_ in STORED_TYPES if type_ not in TEXTS), *ARRAYS, *VECTORS)
@@ -236,7 +236,7 @@ def _with_integers() -> Iterator[Cast]:
 
 
 def _of_object_ids() -> Iterator[Cast]:
-    """The casts of OIDs. `sql.functions.object_names` has those between names and numbers of objects in the catalog."""
+    """The casts of OIDs. Casts between catalog names and oids are in `sql.functions.object_names`."""
     for type_ in REGISTERED:
         yield Cast(type_, OID, CastLevel.IMPLICIT, int)
         yield Cast(OID, type_, CastLevel.IMPLICIT, _needs_catalog)

@@ -51,7 +51,7 @@ def has_labels(type_: SqlType) -> bool:
 
 
 def order_key_for(type_: SqlType) -> Callable[[Value], OrderKey]:
-    """`order_key` for any type. Labels are texts in Python, but their order is that of their type."""
+    """`order_key` for any type. Labels are texts in Python, but sort in their declared order."""
     return (lambda value: order_key(_numbered(value, type_))) if has_labels(type_) else order_key
 
 
@@ -155,7 +155,7 @@ def numeric_equal(left: Decimal, right: Decimal) -> bool:
 def numeric_less(left: Decimal, right: Decimal) -> bool:
     """`left < right`, where NaN is the greatest number.
 
-    Python raises an exception for the order of NaN as a Decimal.
+    Python raises an exception when it orders a Decimal NaN.
     """
     return left == left and (right != right or left < right)
 

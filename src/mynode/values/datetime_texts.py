@@ -87,7 +87,7 @@ _KEYWORDS: Final = frozenset(
 _JULIAN_DAY_OF_ORDINAL_ZERO: Final = 1_721_425
 _MICROSECONDS_PER_DAY: Final = 86_400_000_000
 _FIRST_OF_1900S: Final = 70
-"""A year of two digits below this is in the years from 2000 on: 69 is 2069, and 70 is 1970."""
+"""Two-digit years below this are in the 2000s: 69 is 2069, and 70 is 1970."""
 _NAMES_NOW: Final = re.compile(r"now|today|tomorrow|yesterday", re.ASCII | re.IGNORECASE)
 
 
@@ -100,7 +100,7 @@ def parse_date(text: str, now: datetime | None = None) -> date:
     """The date in a text. A time after it is checked, but ignored.
 
     Args:
-        now: the time in UTC, for texts that `names_now`.
+        now: the time in UTC, for relative texts such as `tomorrow`.
 
     Raises `InvalidDatetimeError`, `DatetimeOverflowError` or `InvalidTimeZoneOffsetError`; or
     `InvalidParameterValueError` for a time zone that does not exist.
@@ -134,10 +134,10 @@ def parse_time(text: str, now: datetime | None = None) -> time:
 
 
 def parse_timetz(text: str, now: datetime | None = None) -> ZonedTime:
-    """The time of day with its time zone in a text. Without one, it is that of the session.
+    """Parse a time of day with a time zone, which defaults to the session's.
 
-    The offset of a zone from UTC can depend on the date. It is the one in the text, today, or without `now` any.
-    For the errors, see `parse_date`.
+    A zone's offset can depend on the date. The date in the text is used, else today, or a fixed date without `now`. For
+    the errors, see `parse_date`.
     """
     local, zone = _parsed(text, "time with time zone", now)
     if zone is None:
@@ -181,7 +181,7 @@ _TIMES_OF_DAY: Final = frozenset(("time", "time with time zone"))
 
 
 def _time_of_day(text: str, now: datetime | None) -> tuple[datetime, tzinfo | None]:
-    """Like `_parsed`, for a text that can do without a date. A zone whose offset depends on the date needs one."""
+    """Like `_parsed`, but the date is optional, unless the zone's offset depends on it."""
     for has_date in (True, False):
         reader = _Reader(now, has_date=has_date)
         with suppress(_WrongForm):
@@ -211,7 +211,7 @@ class _Reader:
     """Collects the parts of a date and a time from the fields of one text.
 
     Args:
-        has_date: whether the text has only a time. The date is the first day of the year 1.
+        has_date: start with the date 0001-01-01 already known, for a text that has only a time.
 
     All methods raise `_WrongForm`, or `ValueError` if a part is out of range.
 
@@ -225,7 +225,7 @@ class _Reader:
         self._known = _DATE if has_date else 0
         self._year = self._month = self._day = int(has_date)
         self._day_of_year = 1
-        """The number of days from the known day on."""
+        """The day of the year, if the text gives one instead of a month and a day."""
         self._time = timedelta()
         self._has_named_month = False
         self._has_short_year = False

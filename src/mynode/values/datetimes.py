@@ -1,8 +1,8 @@
 """Values of DATE, TIMESTAMP and TIME, and their text form.
 
-Dates and timestamps are those of Python: from year 1 to 9999 of the Gregorian calendar, with microseconds. PostgreSQL's
-other values (years before Christ or after 9999, and infinite times) are rejected as out of range. A timestamp with a
-time zone is stored in UTC, and shown in the session's time zone.
+Dates and timestamps are Python's: from year 1 to 9999 of the Gregorian calendar, with microseconds. PostgreSQL's other
+values (years BC or after 9999, and infinite times) are rejected as out of range. A timestamp with a time zone is stored
+in UTC, and shown in the session's time zone.
 
 A time of day is from 00:00:00 to 23:59:59.999999, as in Python. So PostgreSQL's 24:00:00 is out of range, too.
 """
@@ -32,8 +32,8 @@ DAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday
 class ZonedTime(time):
     """A time of day with a time zone, which is a fixed offset from UTC.
 
-    The order is that of SQL, not that of Python: if two times are equal in UTC, the one further east is less. So
-    `12:00+01` is less than `11:00+00`.
+    It sorts as in SQL, not as in Python: if two times are equal in UTC, the one further east is less. So `12:00+01` is
+    less than `11:00+00`.
     """
 
     __slots__ = ()
@@ -86,7 +86,7 @@ def since_midnight(value: time) -> timedelta:
 
 
 def after_midnight(duration: timedelta) -> time:
-    """The time of day so long after midnight. Whole days do not count."""
+    """The time of day at this duration after midnight. Whole days are ignored."""
     return (EPOCH + duration % DAY).time()
 
 
@@ -99,7 +99,7 @@ def shifted(value: datetime, by: timedelta) -> datetime:
 
 
 def date_plus_days(value: date, days: int) -> date:
-    """The date so many days later. Raises `DatetimeOverflowError`."""
+    """`value + days`. Raises `DatetimeOverflowError`."""
     try:
         return date.fromordinal(value.toordinal() + days)
     except (ValueError, OverflowError):
@@ -129,9 +129,9 @@ def from_microseconds(count: int, *, aware: bool) -> datetime:
 
 
 def rounded_to(value: datetime, digits: int) -> datetime:
-    """The time with this number of digits for fractions of a second.
+    """The time rounded to this many fractional digits.
 
-    Halves go away from the year 2000, at which PostgreSQL's times begin. Raises `DatetimeOverflowError`.
+    Ties round away from the year 2000, PostgreSQL's epoch. Raises `DatetimeOverflowError`.
     """
     unit = 10 ** (MICROSECOND_DIGITS - digits)
     rest = value.microsecond % unit
@@ -140,7 +140,7 @@ def rounded_to(value: datetime, digits: int) -> datetime:
 
 
 def rounded_time(value: time, digits: int) -> time:
-    """The time of day with this number of digits for fractions of a second. Raises `DatetimeOverflowError`."""
+    """The time of day rounded to this many fractional digits. Raises `DatetimeOverflowError`."""
     rounded = rounded_to(datetime(2000, 1, 1) + since_midnight(value), digits)
     if rounded.day != 1:
         raise DatetimeOverflowError("time out of range")
@@ -165,7 +165,7 @@ def format_datetime(value: date) -> str:
 
 
 def format_offset(offset: timedelta) -> str:
-    """`+00` or `+05:30`. Long ago, local times also had seconds."""
+    """`+00` or `+05:30`. Historical offsets can also have seconds."""
     seconds = round(offset.total_seconds())
     minutes, rest = divmod(abs(seconds), 60)
     text = f"{'-' if seconds < 0 else '+'}{minutes // 60:02d}"

@@ -4,7 +4,7 @@ A `Json` keeps its text as it was written. A `Jsonb` has the canonical text (`js
 PostgreSQL: null < strings < numbers < false < true < arrays < objects. Of two arrays or objects, the one with fewer
 members comes first; then the members decide, one after another. The document `[]` comes before all others.
 
-The order is that of the bytes in `Jsonb.order`, which are also its key:
+Documents sort by the bytes in `Jsonb.order`, which are also their keys:
 
 | byte | part   | then                                                                        |
 |------|--------|-----------------------------------------------------------------------------|
@@ -64,7 +64,7 @@ class Json:
 
 @total_ordering
 class Jsonb(Json):
-    """A value of JSONB. Values are equal if their numbers are: `[1.0]` and `[1.00]`."""
+    """A JSONB value. Numbers compare by value, so `[1.0]` equals `[1.00]`."""
 
     __slots__ = ("_order",)
 
@@ -74,7 +74,7 @@ class Jsonb(Json):
 
     @property
     def order(self) -> bytes:
-        """Bytes that sort as the values do. None is the beginning of another."""
+        """Bytes that sort as the values do. No encoding is a prefix of another."""
         if not self._order:
             self._order = _EMPTY_ARRAY if self.text == "[]" else fold(self.text, _scalar, _array, _object)
         return self._order

@@ -26,7 +26,7 @@ class Inet:
 
     @classmethod
     def of(cls, address: bytes, bits: int) -> Inet:
-        """Raises `ValueError` if one of the lengths is invalid."""
+        """The value for an address and a prefix length. Raises `ValueError` if one of the lengths is invalid."""
         size = len(address)
         if size not in (4, 16) or not 0 <= bits <= 8 * size:
             raise ValueError("invalid length of an IP address or of its prefix")

@@ -95,7 +95,7 @@ USUAL_STYLE: Final = "postgres"
 STYLES: Final = (USUAL_STYLE, "postgres_verbose", "sql_standard", "iso_8601")
 _STYLE: Final[ContextVar[str]] = ContextVar("interval style of the session", default=USUAL_STYLE)
 interval_style: Final = _STYLE.get
-"""The style in which the current statement runs; `postgres` outside a session."""
+"""The interval style of the current statement; `postgres` outside a session."""
 
 
 def use_interval_style(style: str) -> None:
@@ -108,7 +108,7 @@ def parse_interval(text: str, fields: int = FIELDS[""]) -> Interval:
     """The interval with this text form.
 
     Args:
-        fields: those of the type. The last one is the unit of a number without a unit: `5` is `5 hours` for an
+        fields: the type's fields. The last one is the unit of a number without a unit: `5` is `5 hours` for an
             INTERVAL DAY TO HOUR. And `1:02` means minutes and seconds only for an INTERVAL MINUTE TO SECOND.
 
     Raises `InvalidDatetimeError`, `IntervalFieldOverflowError` or `DatetimeOverflowError`.
@@ -143,7 +143,7 @@ class _Reader:
         self.months = self.days = self.microseconds = 0
 
     def read(self, text: str, last: str, has_minutes_first: bool) -> None:
-        """Read the usual form or that of the SQL standard."""
+        """Read PostgreSQL's form or the SQL standard's."""
         unit = ""
         is_ago = False
         found = _fields(text)
@@ -162,7 +162,7 @@ class _Reader:
                     whole, fraction = _number(field[0])
                     self._learn(_PARTS_OF_SECOND if unit == "second" and fraction else (unit,))
                     self._add(whole, fraction, unit)
-                    unit = "day" if unit == "hour" else unit  # of a number without a unit before this one: `1 2 hours`
+                    unit = "day" if unit == "hour" else unit  # a bare number before hours is days: `1 2 hours`
                 case "word":
                     unit = unit_named(field[0])
                     is_ago = is_ago or unit == "ago"
@@ -215,7 +215,7 @@ class _Reader:
             raise _WrongForm
 
     def _add_time(self, microseconds: int, more: float = 0.0) -> None:
-        """Add microseconds. Halves of one are rounded towards zero."""
+        """Add microseconds, rounding ties towards zero."""
         whole = int(more)
         rest = more - whole
         self.microseconds += microseconds + whole + (rest > 0.5) - (rest < -0.5)
@@ -266,9 +266,9 @@ def _fields(text: str) -> list[re.Match[str]]:
 
 
 def _with_signs(fields: list[re.Match[str]]) -> list[re.Match[str]]:
-    """The fields as the SQL standard means them: if only the first one has a sign, a minus is that of all.
+    """The fields as the SQL standard reads them: a leading minus applies to all, if no other field has a sign.
 
-    This applies only in the style `sql_standard`. In the others, `-1 2:03` is a day less and two hours more.
+    This holds only in the style `sql_standard`. In the others, `-1 2:03` is minus one day plus 2:03 hours.
     """
     if interval_style() != "sql_standard" or fields[0][0][0] != "-" or any(field[0][0] in "+-" for field in fields[1:]):
         return fields

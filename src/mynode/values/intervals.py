@@ -16,7 +16,7 @@ MICROSECONDS_PER_MINUTE: Final = 60 * MICROSECONDS_PER_SECOND
 MICROSECONDS_PER_HOUR: Final = 60 * MICROSECONDS_PER_MINUTE
 MICROSECONDS_PER_DAY: Final = 24 * MICROSECONDS_PER_HOUR
 DAYS_PER_MONTH: Final = 30
-"""In comparisons and in fractions of months."""
+"""The length of a month in comparisons and in fractions of months."""
 MONTHS_PER_YEAR: Final = 12
 _MOST_MONTHS: Final = 2**31 - 1
 _MOST_MICROSECONDS: Final = 2**63 - 1
@@ -78,7 +78,7 @@ class Interval(timedelta):
 
 
 def interval_of(duration: timedelta) -> Interval:
-    """The interval for a timedelta of Python, whose days and hours stay apart."""
+    """The interval for a Python timedelta, keeping days and hours separate."""
     if isinstance(duration, Interval):
         return duration
     return Interval(0, duration.days, duration.seconds * MICROSECONDS_PER_SECOND + duration.microseconds)
@@ -93,7 +93,7 @@ _LAST_UNITS: Final = {code: (words or "SECOND").rpartition(" ")[2].lower() for w
 
 
 def restricted_interval(value: Interval, fields: int, digits: int) -> Interval:
-    """The interval without units smaller than those of `fields`, and with so many digits for fractions of a second."""
+    """The interval truncated to the smallest unit of `fields`, with seconds rounded to `digits` fractional digits."""
     months, days, microseconds = value.parts
     match last_unit(fields):
         case "year":
@@ -114,5 +114,5 @@ def restricted_interval(value: Interval, fields: int, digits: int) -> Interval:
 
 
 def multiple(number: int, unit: int) -> int:
-    """The next multiple of the unit, towards zero."""
+    """The number rounded towards zero to a multiple of the unit."""
     return number - number % unit if number >= 0 else number + -number % unit

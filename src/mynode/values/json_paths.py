@@ -4,7 +4,7 @@ A path is a tree of `Node`s. A value such as `$` is followed by the steps that a
 
     $.a[*] ? (@ > 1)      Node("$", steps=(Node("key", text="a"), Node("[*]"), Node("?", (Node(">", …),))))
 
-A JSONPATH value is a text in PostgreSQL's canonical form. `parsed` keeps the trees of the last ones.
+A JSONPATH value is a text in PostgreSQL's canonical form. `parsed` caches recent trees.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ LAST: Final = -1
 METHODS: Final = frozenset(("abs", "size", "type", "floor", "double", "ceiling", "keyvalue", "datetime"))
 COMPARISONS: Final = frozenset(("==", "!=", "<", "<=", ">", ">="))
 _MOST_NODES: Final = 500
-"""In one path. They can be nested in each other, which Python's recursion limit bounds."""
+"""The maximum number of nodes in a path. Nodes can nest, so this must stay below Python's recursion limit."""
 _KEPT: Final = 256
 
 _POWERS: Final = {"||": 0, "&&": 1, **dict.fromkeys((*COMPARISONS, "starts with"), 2)} | {
@@ -48,11 +48,11 @@ class Node(Frozen):
     Attributes:
         kind: the operator; `$`, `@`, `last`, `string`, `number`, `word` or `variable`; or the step: `key`, `.*`, `[*]`,
             `[]`, `**`, `?`, or the name of a method.
-        operands: of an operator; the condition of `?`; for `[]`, a pair for each subscript, whose two parts are the
+        operands: an operator's operands; the condition of `?`; for `[]`, a pair for each subscript, whose two parts are the
             same unless it is a range.
         text: the string, number, word, name of the variable or key; the pattern of `like_regex`; the template.
-        flags: of `like_regex`.
-        levels: the first and the last one of `**`.
+        flags: the flags of `like_regex`.
+        levels: the first and the last level of `**`.
         steps: what is applied to the value.
     """
 

@@ -35,7 +35,7 @@ _CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|(?
 """The last alternative never matches. Python before 3.11.5 needs it to repeat the group possessively."""
 _STRING: Final = rf'"{_CHARACTERS}*+"'
 _PORTION: Final = _CHARACTERS + "{0,4096}+"
-"""The characters of a string, up to so many escapes that there can be a pause."""
+"""A run of string characters with few enough escapes to be matched without a pause."""
 _NUMBER: Final = r"-?(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]++)?)(?>(?:[eE][+-]?[0-9]++)?)"
 _TOKEN: Final = re.compile(rf"{_SPACE}([{{}}\[\],:]|\"{_PORTION}\"|(?:{_NUMBER}|true|false|null)(?![\w.]))")
 _INVALID_TOKEN: Final = re.compile(r"-?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?\w*|-?\w+|.", re.DOTALL)
@@ -46,7 +46,7 @@ _SHOWN: Final = 60
 _SPACES: Final = re.compile(_SPACE)
 _SURROGATES: Final = re.compile("([\ud800-\udbff]{2})|[\ud800-\udfff]")
 _PLAIN_NUMBER: Final = re.compile(r"(?!-0)-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
-"""The numbers that are already written as a NUMERIC is."""
+"""Matches numbers that are already in NUMERIC's text form."""
 
 
 # --- tokens ----------------------------------------------------------------------------------------------------------
@@ -62,7 +62,7 @@ _END: Final = "end of input"
 
 
 def tokens(text: str) -> Iterator[tuple[str, bool]]:
-    """The tokens of a document without commas and colons, each with whether it is a key.
+    """The tokens of a document without commas and colons, each with a flag that marks keys.
 
     Raises `InvalidTextRepresentationError` as soon as the text is not JSON, and `StatementTooComplexError`.
     """
@@ -111,7 +111,7 @@ def _long_string(text: str, start: int) -> re.Match[str] | None:
 
 
 def _end_of_string(text: str, start: int) -> int:
-    """The place behind the string that begins at `start`; 0 if it is not valid."""
+    """The offset after the string that begins at `start`; 0 if it is not valid."""
     end = start + 1
     while (found := _CHARACTERS_AT_ONCE.match(text, end)) and found.end() > end:
         pause_if_due()
@@ -120,7 +120,7 @@ def _end_of_string(text: str, start: int) -> int:
 
 
 def check(text: str) -> None:
-    """Raises the errors of `tokens`."""
+    """Check that the text is valid JSON. Raises the errors of `tokens`."""
     for _ in tokens(text):
         pass
 
@@ -147,7 +147,7 @@ def fold(
     array: Callable[[list[Folded]], Folded],
     object_: Callable[[list[tuple[str, Folded]]], Folded],
 ) -> Folded:
-    """Computes something for a document from the inside out, without recursion.
+    """Reduce a document to one value, from the inside out, without recursion.
 
     Args:
         scalar: gets the token of a string, number or word.
@@ -249,14 +249,14 @@ def written_array(parts: Iterable[str]) -> str:
 
 
 def written_object(found: Iterable[tuple[str, str]]) -> str:
-    """The object with these members in the order of JSONB. Of several with the same key, the last one counts."""
+    """The object with these members in JSONB order. For duplicate keys, the last member wins."""
     last = dict(with_pauses(found))
     keys = sorted(with_pauses(last), key=key_order) if len(last) > 1 else last
     return f"{{{joined((f'{quoted(key)}: {last[key]}' for key in with_pauses(keys)), ', ')}}}"
 
 
 def key_order(key: str) -> tuple[int, bytes]:
-    """Sorts the keys of an object."""
+    """The sort key for an object's keys."""
     encoded = key.encode()
     return len(encoded), encoded
 
@@ -298,7 +298,7 @@ def elements(text: str) -> Iterator[str]:
 
 
 def nested_parts(text: str) -> Iterator[tuple[int, str]]:
-    """The document and all parts in it, each with its level and before its own parts.
+    """The document and all its nested parts in pre-order, each with its depth.
 
     The ends of all parts are found in one pass, so that deep documents take no longer than others.
     """
@@ -329,7 +329,7 @@ def _after_spaces(text: str, start: int) -> int:
 
 
 def _end_of_value(text: str, start: int) -> int:
-    """The place behind the value that begins at `start`.
+    """The offset after the value that begins at `start`.
 
     Python's own parser is much faster for short texts, but does not pause in long ones.
     """

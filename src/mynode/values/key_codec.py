@@ -29,7 +29,7 @@ of an encoding is a tag:
 
 The classes of NUMERIC are 1 -Infinity, 2 negative, 3 zero, 4 positive, 5 Infinity, 6 NaN. A number is written as
 0.d1d2d3… times 10**exponent, where d1 is not 0. Zeros at its end are left out, so 1.0 and 1.00 have the same key. Each
-byte contains two digits, plus 1. Then follows 0x00. For the class 2, all bytes after the class are inverted.
+byte contains two digits, plus 1. A 0x00 ends the digits. For class 2, all bytes after the class are inverted.
 
 A column of an index can also have a descending order, and its NULLs first or last (`column_encoder`):
 
@@ -40,7 +40,7 @@ A column of an index can also have a descending order, and its NULLs first or la
 | DESC NULLS FIRST | as above, 0x01, all bits inverted  | 0x0F |
 | DESC NULLS LAST  | as above, 0x01, all bits inverted  | 0xFE |
 
-Without the 0x01, an inverted encoding could be a prefix of another one. Then this would come after it, not before.
+Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
 above all keys that begin with `prefix`. UTF-8 has the order of the code points. Keys are never decoded.

@@ -14,12 +14,12 @@ from typing import Final
 from mynode.base.sql_errors import NumericOutOfRangeError
 
 MAX_WHOLE_DIGITS: Final = 16_384
-"""The digits before the point.
+"""The maximum number of digits before the point.
 
 This is an eighth of PostgreSQL's limit, so that no operation on two numbers takes long.
 """
 MAX_SCALE: Final = 16_383
-"""The digits after the point, as in PostgreSQL."""
+"""The maximum number of digits after the point, as in PostgreSQL."""
 MAX_TEXT_LENGTH: Final = MAX_WHOLE_DIGITS + MAX_SCALE + 2
 
 _ZERO: Final = Decimal(0)
@@ -88,7 +88,7 @@ def from_integer(number: int, scale: int) -> Decimal:
 
 
 def checked(value: Decimal) -> Decimal:
-    """Makes a value of a result: checks the limits, and changes -0 to 0. Raises `NumericOutOfRangeError`.
+    """Turn a result into a valid value: check the limits, and change -0 to 0. Raises `NumericOutOfRangeError`.
 
     The result's exponent must not be above zero.
     """
@@ -121,7 +121,7 @@ def parse_numeric(text: str) -> Decimal | None:
 
 
 def as_numeric(value: Decimal) -> Decimal:
-    """Makes a value of any Decimal: one whose exponent is not above zero. Raises `NumericOutOfRangeError`."""
+    """Turn any Decimal into a NUMERIC value, whose exponent is at most zero. Raises `NumericOutOfRangeError`."""
     if value.is_nan():
         return NAN
     scale = scale_of(value)
@@ -134,10 +134,7 @@ def format_numeric(value: Decimal) -> str:
 
 
 def from_float(value: float, digits: int = 15) -> Decimal:
-    """The nearest NUMERIC with 15 significant digits, which every float has, without zeros at its end.
-
-    PostgreSQL does the same.
-    """
+    """The float rounded to `digits` significant digits, without trailing zeros, as in PostgreSQL."""
     if value != value:
         return NAN
     rounded = Decimal(f"{value:.{digits}g}")
@@ -145,5 +142,5 @@ def from_float(value: float, digits: int = 15) -> Decimal:
 
 
 def round_to_integer(value: Decimal) -> int:
-    """The nearest integer of a finite value. Halves go away from zero."""
+    """The integer nearest to a finite value. Ties round away from zero."""
     return int(value.to_integral_value(ROUND_HALF_UP))

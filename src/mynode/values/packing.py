@@ -16,8 +16,8 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 10   | JSONB       | its canonical text in UTF-8                                                 |
 | 11   | INET        | the length of the prefix, 1 byte; the address, 4 or 16 bytes                |
 
-An array is an array of msgpack. A `regclass` or a similar value becomes its name, and a row value its text. No
-row on disk contains one.
+An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
+stored on disk.
 
 Decoding checks everything, and raises `ValueError` for other data.
 """
@@ -87,8 +87,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
     """Encodes a value for which msgpack has no type. This is its `default` function.
 
     Raises:
-        OverflowError: an integer has more bits than those of msgpack.
-        TypeError: this is not a value.
+        OverflowError: an integer is too wide for msgpack.
+        TypeError: the object is not a SQL value.
     """
     match value:
         case int():

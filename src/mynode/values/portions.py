@@ -108,7 +108,8 @@ def split(value: AnyStr, separator: AnyStr) -> Iterator[list[AnyStr]]:
 
 
 def unescape(value: AnyStr, escape: AnyStr, decode: Callable[[AnyStr], AnyStr]) -> AnyStr | None:
-    """Replaces the escapes in a value. Two escape characters are one; `decode` gets what follows a single one.
+    """Replaces the escapes in a value. A doubled escape character stands for itself; `decode` gets what follows a
+    single one.
 
     With `!`, `a!!b!101c` is split into `a`, ``, `b` and `101c`. The empty part shows that there were two. `decode` gets
     `101c`. Returns None if the value ends with a single escape character.

@@ -1,8 +1,8 @@
-"""Values of the type REAL: floats of 32 bits.
+"""Values of the type REAL: 32-bit floats.
 
 Python's floats have 64 bits. So a REAL is kept as the float with the fewest digits that has the same 32 bits: 0.1,
-although these 32 bits mean exactly 0.10000000149011612. So it is shown as 0.1 everywhere, and REALs can be compared and
-sorted like other floats. But calculations need the exact number (`exact`).
+although these 32 bits mean exactly 0.10000000149011612. It therefore prints as 0.1 everywhere, and REALs can be
+compared and sorted like other floats. But calculations need the exact number (`exact`).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def exact(value: float) -> float:
 
 
 def to_real(value: float) -> float:
-    """The nearest REAL. Raises `NumericOutOfRangeError` if only this is infinite or zero."""
+    """The nearest REAL. Raises `NumericOutOfRangeError` if the value overflows or underflows."""
     try:
         nearest = exact(value)
     except OverflowError:

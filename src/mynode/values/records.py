@@ -1,7 +1,7 @@
 """Row values: `SELECT t FROM t` returns each row of `t` as one value, which knows the names of its entries.
 
-The text form is that of PostgreSQL: `(1,"a b",)`. An entry that is NULL is empty. An entry is in double quotes if it is
-empty text, or contains a space, a comma, a parenthesis, a quote or a backslash. Quotes and backslashes are doubled.
+The text form is PostgreSQL's: `(1,"a b",)`. An entry that is NULL is empty. An entry is in double quotes if it is empty
+text, or contains a space, a comma, a parenthesis, a quote or a backslash. Quotes and backslashes are doubled.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class Record:
 
 
 def format_record(record: Record, format_value: Callable[[Any], str]) -> str:
-    """The text form. `format_value` returns that of an entry."""
+    """The text form. `format_value` formats one entry."""
 
     def shown(value: Any) -> str:
         if value is None:

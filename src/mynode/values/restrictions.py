@@ -7,7 +7,7 @@
 | CHAR(n)           | the same; spaces at the end are not kept   | the same, cut off |
 | TIMESTAMP(p), TIME(p) | rounded                                | the same      |
 | INTERVAL DAY TO HOUR … | without smaller units; with (p) rounded | the same     |
-| array of one of these | each element so                        | each element so |
+| array of one of these | applied to each element                | the same      |
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
 
 
 def stored_as(value: Value, source: SqlType, target: SqlType) -> Value:
-    """A value of one column as another column stores it, where casts lead there on assignment.
+    """Convert a value from one column type to another, where an assignment cast exists.
 
     Raises `NumericOutOfRangeError` or `StringTooLongError`.
     """

@@ -26,7 +26,7 @@ def estimated_bytes(rows: Sequence[Row]) -> int:
 
 
 def value_bytes(value: Any) -> int:
-    """The size of a value. That of an array is estimated from two of its elements."""
+    """The size of a value. An array's size is estimated from two of its elements."""
     if isinstance(value, Record):
         return estimated_bytes((value.values,))
     if isinstance(value, tuple) and value:

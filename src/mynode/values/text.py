@@ -98,7 +98,7 @@ def check_text(text: str) -> str:
                 part.encode()
         except UnicodeEncodeError as error:
             code = ord(error.object[error.start])
-            raise CharacterNotInRepertoireError(f"text holds a lone surrogate, U+{code:04X}") from None
+            raise CharacterNotInRepertoireError(f"text contains a lone surrogate, U+{code:04X}") from None
     return text
 
 
@@ -174,7 +174,7 @@ def format_text(value: Value) -> str:
 
 
 def format_float(value: float) -> str:
-    """The fewest digits from which the same number can be read. From 1e15 on, with an exponent."""
+    """The shortest text that reads back as the same number. Values from 1e15 up have an exponent."""
     if value != value:
         return "NaN"
     if math.isinf(value):
@@ -243,7 +243,7 @@ def _parse_real(text: str) -> float | None:
 
 
 def to_name(text: str) -> str:
-    """A text as a NAME: cut off after the longest possible name."""
+    """The text truncated to the maximum length of a NAME."""
     if len(text) < MAX_IDENTIFIER_BYTES // 4:
         return text
     return text[:MAX_IDENTIFIER_BYTES].encode()[:MAX_IDENTIFIER_BYTES].decode(errors="ignore")

@@ -64,7 +64,7 @@ _ABBREVIATIONS: Final = {
     780: "fjst nzdt tot",
     825: "chadt",
 }
-"""PostgreSQL's, by minutes east of UTC, without those that meant several offsets in the course of time."""
+"""PostgreSQL's zone abbreviations and their minutes east of UTC, except those whose offset has changed over time."""
 _OFFSETS: Final = {name: minutes for minutes, names in _ABBREVIATIONS.items() for name in names.split()}
 _CHANGING: Final = {
     "art": "America/Argentina/Buenos_Aires",
@@ -77,7 +77,7 @@ _CHANGING: Final = {
     "vlat": "Asia/Vladivostok",
     "yekt": "Asia/Yekaterinburg",
 }
-"""The most common of the others. Each means the local time of a place that no longer has summer time."""
+"""The most common abbreviations whose offset has changed. Each maps to a zone that no longer has summer time."""
 _POSIX: Final = re.compile(r"(?:[A-Za-z]*|<[A-Za-z0-9:+-]+>)([+-]?)(\d{1,2})(?::(\d\d)(?::(\d\d))?)?", re.ASCII)
 _OFFSET: Final = re.compile(r"([+-])\s*(\d+)(?::(\d*)(?::(\d*))?)?")
 _LONGEST_NAME: Final = 255
@@ -150,7 +150,7 @@ def numeric_zone(text: str) -> tzinfo | None:
 
 @lru_cache(64)
 def fixed_zone(sign: str, hours: int, minutes: int, seconds: int = 0) -> tzinfo:
-    """The zone that is always so far east of UTC, or west if the sign is `-`."""
+    """The zone with this fixed offset east of UTC, or west if the sign is `-`."""
     offset = timedelta(hours=hours, minutes=minutes, seconds=seconds)
     return timezone(-offset if sign == "-" else offset)
 
@@ -161,8 +161,8 @@ def _zone(name: str) -> tzinfo | None:
     if minutes is not None:
         return timezone(timedelta(minutes=minutes)) if minutes else UTC
     name = _CHANGING.get(name.lower(), name)
-    for spelling in (name, name.title(), name.upper()):  # the usual ones, without a look at the whole database
-        with suppress(ValueError, OSError, KeyError):  # no name of a file, a directory, not found
+    for spelling in (name, name.title(), name.upper()):  # try the usual spellings before searching the database
+        with suppress(ValueError, OSError, KeyError):  # an invalid file name, a directory, or not found
             return ZoneInfo(spelling)
     found = _POSIX.fullmatch(name)
     if found is None:

@@ -30,14 +30,14 @@
 | REGCLASS …  | ObjectId                  | regclass, regtype, regproc …         |                                     |
 | UNKNOWN     | None or str               | unknown                              | not: NULL, 'a literal', a parameter |
 
-For each type there is a type of arrays, `array_of(type)` (see `arrays`).
+Each type has an array type, `array_of(type)` (see `arrays`).
 
 NULL is None in every type. An expression has the type UNKNOWN until its context decides: in `a = '7'`, the type of `a`.
 
 Only columns and casts have types with modifiers, such as NUMERIC(10, 2). An expression has the type without them, its
 `base`: `restrictions` applies the modifiers when a value is stored or cast.
 
-The numbers (`oid`) are those of PostgreSQL, because its clients have them built in.
+The numbers (`oid`) are PostgreSQL's, because its clients have them built in.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ from mynode.values.records import Record
 class ObjectId:
     """A value of `regclass`, `regtype` or a similar type: the number of an object in the catalog, shown as its name.
 
-    The name is that of the moment at which the value was computed. PostgreSQL looks it up when the value is shown.
+    The name is looked up when the value is computed. PostgreSQL looks it up when the value is shown.
     """
 
     oid: int
@@ -121,7 +121,9 @@ _REAL_DIGITS: Final = 24
 
 
 class Category(Enum):
-    """Types of one category can be compared and combined. The result then has the `preferred` type, if one has it."""
+    """Types of one category can be compared and combined. The result then has the `preferred` type, if an operand has
+    it.
+    """
 
     BOOLEAN = "B"
     NUMBER = "N"
@@ -142,13 +144,13 @@ class SqlType:
     Attributes:
         name: as clients and the catalog see it, and as PostgreSQL writes it. `type_from_text` reads it.
         oid: PostgreSQL's number for the type. It does not depend on the modifiers.
-        array_oid: the number of the type of its arrays; 0 if there is none.
-        length: the bytes of a value in PostgreSQL's memory (`typlen`); -1 if they differ.
+        array_oid: the oid of its array type; 0 if there is none.
+        length: the bytes of a value in PostgreSQL's memory (`typlen`); -1 if the size varies.
         preferred: whether this type wins in a choice between several types of its category.
         modifiers: the numbers in parentheses: (10, 2) for NUMERIC(10, 2).
-        element: the type of the elements, if this is a type of arrays.
-        labels: of an enumerated type, its values, in their order. They are texts everywhere else.
-        fields: the names and types of the entries, if this is a type of row values.
+        element: the type of the elements, if this is an array type.
+        labels: an enumerated type's values, in order. They are texts everywhere else.
+        fields: the names and types of the entries, if this is a row type.
     """
 
     name: str
@@ -240,7 +242,7 @@ _KEPT_RECORDS: Final = 1_024
 SAME_AS_TEXT: Final = (VARCHAR, NAME, CHAR_BYTE)
 """Types without operators and functions of their own.
 
-They use those of TEXT, or of BPCHAR if the other operand is one.
+They borrow TEXT's, or BPCHAR's if the other operand is a BPCHAR.
 """
 TEXTS: Final = (TEXT, BPCHAR, *SAME_AS_TEXT)
 """All types whose values are texts."""
@@ -249,7 +251,7 @@ REGISTERED: Final = (REGCLASS, REGTYPE, REGPROC, REGPROCEDURE, REGOPER, REGROLE,
 VECTORS: Final = (INT2VECTOR, OIDVECTOR)
 """Arrays in the catalog whose first element has the subscript 0 (`arrays.Vector`). No column has them."""
 INTEGERS: Final = (SMALLINT, INTEGER, BIGINT)
-"""From the smallest to the largest."""
+"""The integer types, from narrowest to widest."""
 STORED_TYPES: Final = (
     *(BOOLEAN, *INTEGERS, NUMERIC, REAL, FLOAT, TEXT, VARCHAR, BPCHAR),
     *(BYTEA, DATE, TIMESTAMP, TIMESTAMPTZ, TIME, TIMETZ, INTERVAL, UUID, OID, NAME, CHAR_BYTE, JSON, JSONB, JSONPATH),
@@ -275,7 +277,7 @@ def record_of(fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
 
 
 def has_rows(type_: SqlType) -> bool:
-    """Whether this is a type of row values, or of arrays of them."""
+    """Whether this is a row type or an array of rows."""
     return bool((type_.element or type_).fields)
 
 
@@ -299,7 +301,7 @@ def holds_the_same(left: SqlType, right: SqlType) -> bool:
 
 
 SHORT_TYPES: Final = frozenset((BOOLEAN, *INTEGERS, REAL, FLOAT, DATE, TIMESTAMP, TIMESTAMPTZ, UUID))
-"""Types whose values are all small, and are hashed and compared in no time."""
+"""Types whose values are all small, and quick to hash and compare."""
 WITH_NAN: Final = frozenset((REAL, FLOAT, NUMERIC))
 """The types with the value NaN, for which Python's comparisons differ from those of SQL."""
 
@@ -436,7 +438,7 @@ def _array_of(element: SqlType) -> SqlType:
 
 _ARRAYS: Final = {element: _array_of(element) for element in (*STORED_TYPES, *REGISTERED)}
 ARRAYS: Final = tuple(_ARRAYS.values())
-"""The types of arrays, without modifiers."""
+"""The array types, without modifiers."""
 TEXT_ARRAY: Final = _ARRAYS[TEXT]
 _BY_OID.update({array.oid: array for array in ARRAYS})
 
@@ -460,7 +462,7 @@ def type_of_oid(oid: int) -> SqlType | None:
 
 
 def array_of(element: SqlType) -> SqlType | None:
-    """The type of arrays with such elements, if there is one. It is the same for all numbers of dimensions."""
+    """The array type for this element type, if there is one. The number of dimensions is not part of the type."""
     if element.element is not None:
         return element
     if element.category is Category.ENUM:
@@ -478,7 +480,7 @@ def _array_of_rows(element: SqlType) -> SqlType:
     return SqlType("record[]", RECORD.array_oid, category=Category.ARRAY, element=element)
 
 
-# --- values of Python ------------------------------------------------------------------------------------------------
+# --- Python values ---------------------------------------------------------------------------------------------------
 
 
 class AwareDatetime(datetime):
@@ -523,9 +525,8 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
 def python_types(values: Sequence[Value]) -> tuple[type, ...]:
     """The Python types of the values, with separate classes for aware datetimes and for wide integers.
 
-    The class of a tuple depends on its elements. Raises `DatatypeMismatchError` if their types differ.
-
-    So a number that is sent as a parameter has the type that it has as a literal.
+    A number sent as a parameter thus gets the same type as its literal. The class of a tuple depends on its elements.
+    Raises `DatatypeMismatchError` if their types differ.
     """
     types = tuple(map(type, values))
     if datetime in types or tuple in types:
@@ -559,7 +560,7 @@ def _type_of_elements(array: tuple[Value, ...]) -> type:
         if types <= {wide, *others}:
             return wide
     names = ", ".join(sorted(type_.__name__ for type_ in types))
-    raise DatatypeMismatchError(f"the elements of an array must have the same type, but have {names}")
+    raise DatatypeMismatchError(f"array elements must all have the same type, but these have {names}")
 
 
 def type_of_python(python_type: type) -> SqlType | None:
