@@ -71,8 +71,8 @@ BYTES_PER_BATCH: Final = 256 * KIB
 """Results are sent in batches of at most this many rows or about this many bytes, whichever comes first."""
 MAX_QUERY_BYTES: Final = 256 * MIB
 """The approximate memory for sorts, groups, hash tables and sub-queries of one statement."""
-KEPT_ANSWERS: Final = 1_000
-KEPT_ANSWERS_BYTES: Final = 32 * MIB
+KEPT_DIGESTS: Final = 1_000
+KEPT_DIGESTS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate
 size."""
 MAX_WITH_USES: Final = 1_000

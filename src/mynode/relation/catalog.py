@@ -322,9 +322,9 @@ def put_table(transaction: Transaction, table: Table) -> None:
     Raises `UndefinedObjectError` if a key has a type whose values cannot be compared.
     """
     keys = [index.columns for index in table.indexes]
-    positions = {column.position for key in keys for column in key}
-    for position in positions.union(() if table.primary_key is None else table.primary_key.columns):
-        type_ = table.columns[position].type
+    ordinals = {column.ordinal for key in keys for column in key}
+    for ordinal in ordinals.union(() if table.primary_key is None else table.primary_key.columns):
+        type_ = table.columns[ordinal].type
         if not is_comparable(type_):
             raise UndefinedObjectError(
                 f'data type {type_} has no default operator class for access method "btree"',

@@ -422,7 +422,7 @@ def _encode_index(index: Index) -> _Fields:
             "columns": [
                 _without_defaults(
                     {
-                        "position": column.position,
+                        "position": column.ordinal,
                         "descending": column.descending,
                         "nulls_first": column.nulls_first,
                         "expression": column.expression,
@@ -448,7 +448,7 @@ def _decode_index(fields: _Fields) -> Index:
     return Index(
         fields["id"],
         fields["name"],
-        tuple(KeyColumn(**column) for column in fields["columns"]),
+        tuple(KeyColumn(column.pop("position"), **column) for column in fields["columns"]),
         fields.get("unique", False),
         fields.get("constraint", False),
         not fields.get("building", False),

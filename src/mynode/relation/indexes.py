@@ -37,10 +37,10 @@ class IndexEntries:
         self.index = index
         self.prefix = index_prefix(table.id, index.id)
         self._table = table
-        self._columns = _places(table, index)
+        self._columns = _ordinals(table, index)
         self._encoders = [
-            (place, column_encoder(descending=column.descending, nulls_first=column.nulls_first))
-            for place, column in zip(self._columns, index.columns, strict=True)
+            (ordinal, column_encoder(descending=column.descending, nulls_first=column.nulls_first))
+            for ordinal, column in zip(self._columns, index.columns, strict=True)
         ]
 
     def key(self, row: Row, row_key: bytes) -> bytes | None:
@@ -48,7 +48,7 @@ class IndexEntries:
         return self._key(row, row_key)
 
     def _key(self, row: Row, row_key: bytes) -> bytes:
-        key = self.prefix + b"".join([encode(row[position]) for position, encode in self._encoders])
+        key = self.prefix + b"".join([encode(row[ordinal]) for ordinal, encode in self._encoders])
         if not self.index.is_unique or self._has_null(row):
             key += row_key[ROW_PREFIX_BYTES:]
         if len(key) > MAX_KEY_BYTES:
@@ -107,13 +107,13 @@ class IndexEntries:
 
     def differs(self, old: Row, new: Row) -> bool:
         """Whether the two rows have different values in the index."""
-        return any(old[position] != new[position] for position in self._columns)
+        return any(old[ordinal] != new[ordinal] for ordinal in self._columns)
 
     def _has_null(self, row: Row) -> bool:
-        return None in [row[position] for position in self._columns]
+        return None in [row[ordinal] for ordinal in self._columns]
 
     def _shown(self, row: Row) -> str:
-        return shown_columns(self._table, self._columns, [row[position] for position in self._columns])
+        return shown_columns(self._table, self._columns, [row[ordinal] for ordinal in self._columns])
 
 
 class _ComputedEntries(IndexEntries):
@@ -178,7 +178,7 @@ class _ComputedEntries(IndexEntries):
 
     def _shown(self, row: Row) -> str:
         names = index_expressions().shown(self._table, self.index)
-        return _with_values(names, [row[place] for place in self._columns])
+        return _with_values(names, [row[ordinal] for ordinal in self._columns])
 
 
 def entries_of(table: Table, index: Index) -> IndexEntries:
@@ -186,15 +186,15 @@ def entries_of(table: Table, index: Index) -> IndexEntries:
     return _ComputedEntries(table, index) if index.expressions else IndexEntries(table, index)
 
 
-def _places(table: Table, index: Index) -> list[int]:
-    """The positions of the index's values in a row. Expression values follow the table's columns."""
+def _ordinals(table: Table, index: Index) -> list[int]:
+    """The ordinals of the index's values in a row. Expression values follow the table's columns."""
     computed = count(len(table.columns))
-    return [column.position if column.expression is None else next(computed) for column in index.columns]
+    return [column.ordinal if column.expression is None else next(computed) for column in index.columns]
 
 
 def duplicate_key(table: Table, constraint: str, columns: Sequence[int], row: Row) -> UniqueViolationError:
-    """The error for a row with the same values as another one in the columns (positions) of a unique constraint."""
-    return _duplicate(table, constraint, shown_columns(table, columns, [row[position] for position in columns]))
+    """The error for a row with the same values as another one in the columns (ordinals) of a unique constraint."""
+    return _duplicate(table, constraint, shown_columns(table, columns, [row[ordinal] for ordinal in columns]))
 
 
 def _duplicate(table: Table, constraint: str, key: str) -> UniqueViolationError:
@@ -206,8 +206,8 @@ def _duplicate(table: Table, constraint: str, key: str) -> UniqueViolationError:
 
 
 def shown_columns(table: Table, columns: Sequence[int], values: Sequence[Value]) -> str:
-    """Columns (positions) and their values for an error message: (a, b)=(1, null)."""
-    return _with_values([table.columns[position].name for position in columns], values)
+    """Columns (ordinals) and their values for an error message: (a, b)=(1, null)."""
+    return _with_values([table.columns[ordinal].name for ordinal in columns], values)
 
 
 def _with_values(names: Sequence[str], values: Sequence[Value]) -> str:

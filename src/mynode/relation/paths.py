@@ -144,7 +144,7 @@ def primary_key_encoder(table: Table) -> KeyEncoder:
     path = primary_path(table)
     if path is None:
         return lambda _: row_prefix(table.id)
-    if len(path.columns) == 1 and table.columns[path.columns[0].position].type in INTEGERS:
+    if len(path.columns) == 1 and table.columns[path.columns[0].ordinal].type in INTEGERS:
         pack, low = _ONE_INTEGER_KEY.pack, path.prefix
 
         def encode_integer(values: Sequence[int]) -> bytes:

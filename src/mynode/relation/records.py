@@ -10,7 +10,7 @@ records need not be rewritten when columns are added or dropped. For example, a 
 | ADD COLUMN c ... DEFAULT 9     | a 0, b 1, c 2| [1, 2] has c = 9 as well   | [3, 4, 5]       |
 | DROP COLUMN a                  | b 1, c 2     | [1, 2] is b = 2, c = 9     | [NULL, 4, 5]    |
 
-In most tables, the slot of every column is its position. One call of C code then turns a record into a row.
+In most tables, the slot of every column is its ordinal. One call of C code then turns a record into a row.
 """
 
 from __future__ import annotations

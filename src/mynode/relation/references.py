@@ -25,13 +25,13 @@ from mynode.relation.schema import ForeignKey, Table
 from mynode.values.types import Row, Value
 
 
-def unique_positions(table: Table) -> Iterator[tuple[int, ...]]:
-    """The columns (positions) of each key of the table that a foreign key may refer to."""
+def unique_ordinals(table: Table) -> Iterator[tuple[int, ...]]:
+    """The columns (ordinals) of each key of the table that a foreign key may refer to."""
     if table.primary_key is not None:
         yield table.primary_key.columns
     for index in table.indexes:
         if index.is_unique and index.is_ready and not index.expressions:
-            yield tuple(column.position for column in index.columns)
+            yield tuple(column.ordinal for column in index.columns)
 
 
 class Reference:
@@ -39,7 +39,7 @@ class Reference:
 
     Attributes:
         child, parent: the table that refers, and the table that it refers to; can be the same.
-        child_columns, parent_columns: positions of the columns that must be equal, in the order of the foreign key.
+        child_columns, parent_columns: ordinals of the columns that must be equal, in the order of the foreign key.
     """
 
     __slots__ = ("_index", "_key_order", "_path", "child", "child_columns", "foreign_key", "parent", "parent_columns")
@@ -49,8 +49,8 @@ class Reference:
         self.child = child
         self.parent = parent
         self.child_columns = foreign_key.columns
-        positions = [parent.table.position_of(name) for name in foreign_key.referenced]
-        self.parent_columns = tuple(position for position in positions if position is not None)
+        ordinals = [parent.table.ordinal_of(name) for name in foreign_key.referenced]
+        self.parent_columns = tuple(ordinal for ordinal in ordinals if ordinal is not None)
         self._key_order, self._index = self._unique_key()
         self._path = self._best_path()
 
@@ -68,13 +68,13 @@ class Reference:
         primary_key = self.parent.table.primary_key
         wanted = set(self.parent_columns)
         if primary_key is not None and set(primary_key.columns) == wanted:
-            return tuple(self.parent_columns.index(position) for position in primary_key.columns), None
+            return tuple(self.parent_columns.index(ordinal) for ordinal in primary_key.columns), None
         for entries in self.parent.indexes:
             if (
                 entries.index.is_unique
                 and entries.index.is_ready
                 and not entries.index.expressions
-                and {column.position for column in entries.index.columns} == wanted
+                and {column.ordinal for column in entries.index.columns} == wanted
             ):
                 return (), entries
         return unreachable(f'the columns that "{self.foreign_key.name}" refers to have no unique index')
@@ -88,9 +88,9 @@ class Reference:
         for path in access_paths(self.child.table):
             order: list[int] = []
             for column in path.columns:
-                if column.position not in self.child_columns:
+                if column.ordinal not in self.child_columns:
                     break
-                order.append(self.child_columns.index(column.position))
+                order.append(self.child_columns.index(column.ordinal))
             if order and (best is None or len(order) > len(best[1])):
                 best = (path, tuple(order))
         return best
@@ -102,7 +102,7 @@ class Reference:
 
         Raises `ForeignKeyViolationError` if MATCH FULL forbids the mixture of NULLs and values.
         """
-        values = tuple([row[position] for position in self.child_columns])
+        values = tuple([row[ordinal] for ordinal in self.child_columns])
         if None not in values:
             return values
         if self.foreign_key.match_full and any(value is not None for value in values):
@@ -116,7 +116,7 @@ class Reference:
 
     def of_parent(self, row: Row) -> Row | None:
         """The values with which children refer to a parent row; None if one is NULL, so that it has no children."""
-        values = tuple([row[position] for position in self.parent_columns])
+        values = tuple([row[ordinal] for ordinal in self.parent_columns])
         return None if None in values else values
 
     def shown_child(self, values: Row) -> str:
@@ -138,8 +138,8 @@ class Reference:
             key = self.parent.encode_key([values[number] for number in self._key_order])
             return transaction.exists(key)
         row: list[Value] = [None] * len(self.parent.table.columns)
-        for position, value in zip(self.parent_columns, values, strict=True):
-            row[position] = value
+        for ordinal, value in zip(self.parent_columns, values, strict=True):
+            row[ordinal] = value
         return self._index.has(transaction, tuple(row))
 
     def children(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:

@@ -205,8 +205,8 @@ def reached(roles: Roles, role: Role, *, by_set_role: bool = False) -> frozenset
     found = {role.id: role}
     waiting = [role]
     while waiting:
-        one = waiting.pop()
-        for membership in one.member_of if one.inherits or by_set_role else ():
+        member = waiting.pop()
+        for membership in member.member_of if member.inherits or by_set_role else ():
             above = role_with(roles, membership.role)
             if above is not None and above.id not in found:
                 found[above.id] = above
@@ -240,9 +240,9 @@ def privileges_of(grants: Iterable[Grant], role: int) -> dict[str, bool]:
 
 def letters(privileges: str) -> Iterator[tuple[str, bool]]:
     """Each privilege letter, and whether a star follows it."""
-    for place, letter in enumerate(privileges):
+    for offset, letter in enumerate(privileges):
         if letter != "*":
-            yield letter, privileges[place + 1 : place + 2] == "*"
+            yield letter, privileges[offset + 1 : offset + 2] == "*"
 
 
 def _replaced(grants: tuple[Grant, ...], role: int, privileges: Mapping[str, bool]) -> tuple[Grant, ...]:

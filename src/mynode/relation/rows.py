@@ -73,7 +73,7 @@ class TableRows:
 
     def key_of(self, row: Row) -> bytes:
         """The key of a row, for a table with a primary key. Raises `ProgramLimitExceededError`."""
-        key = self.encode_key([row[position] for position in self._key_columns])
+        key = self.encode_key([row[ordinal] for ordinal in self._key_columns])
         if len(key) > MAX_KEY_BYTES:
             raise ProgramLimitExceededError(f"a key of {len(key)} bytes is over the limit of {MAX_KEY_BYTES}")
         return key

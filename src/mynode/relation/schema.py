@@ -1,7 +1,7 @@
 """The definitions of tables, indexes, constraints and views. They are immutable; a schema change creates new ones.
 
 Expressions are stored as SQL text, and bound again when a statement is planned. Columns of the same table are given by
-their position, those of other tables by name. A view also stores what the names in its text refer to.
+their ordinal, those of other tables by name. A view also stores what the names in its text refer to.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ class Column(Frozen):
 
 
 class PrimaryKey(Frozen):
-    """A primary key. `columns` are positions in the table, in the order of the key.
+    """A primary key. `columns` are ordinals in the table, in the order of the key.
 
     Attributes:
         comment: of the index, which COMMENT ON INDEX sets.
@@ -140,18 +140,18 @@ class PrimaryKey(Frozen):
 
 
 EXPRESSION: Final = -1
-"""The position of a `KeyColumn` that is an expression."""
+"""The ordinal of a `KeyColumn` that is an expression."""
 
 
 class KeyColumn(Frozen):
-    """A column of an index or a primary key, by its position in the table, and how it is sorted.
+    """A column of an index or a primary key, by its ordinal in the table, and how it is sorted.
 
     Attributes:
-        expression: SQL text, such as `lower(email)`, if it is not a column of the table. Then the position is
+        expression: SQL text, such as `lower(email)`, if it is not a column of the table. Then the ordinal is
             `EXPRESSION`.
     """
 
-    position: int
+    ordinal: int
     descending: bool = False
     nulls_first: bool = False
     expression: str | None = None
@@ -168,7 +168,7 @@ class Index(Frozen):
         comment, constraint_comment: as for a `PrimaryKey`.
         classes: the declared operator class of each column; empty if none has one. Only `pg_catalog` uses them.
         condition: SQL text. If it is given, the index has only the rows for which it is TRUE.
-        included: positions of the columns of INCLUDE, which have no effect.
+        included: ordinals of the columns of INCLUDE, which have no effect.
     """
 
     id: int
@@ -202,7 +202,7 @@ class ForeignKey(Frozen):
     """A foreign key: `table` must have a row with the same values, unless one of the values is NULL.
 
     Attributes:
-        columns: positions in the table that has the foreign key.
+        columns: ordinals in the table that has the foreign key.
         table: the key of the referenced table.
         referenced: the names of its columns. In some order, they are its primary key or a unique index.
         match_full: either all columns must be NULL, or none.
@@ -265,11 +265,11 @@ class Table(Frozen):
         """The table's key in the catalog."""
         return relation_key(self.schema, self.name)
 
-    def position_of(self, column_name: str) -> int | None:
-        """The position of the column with this name, if there is one."""
-        for position, column in enumerate(self.columns):
+    def ordinal_of(self, column_name: str) -> int | None:
+        """The ordinal of the column with this name, if there is one."""
+        for ordinal, column in enumerate(self.columns):
             if column.name == column_name:
-                return position
+                return ordinal
         return None
 
     def constraint_names(self) -> Iterator[str]:
@@ -299,7 +299,7 @@ class ViewUse(Frozen):
         written: its name in the text of the query, qualified if the schema is written there.
         table: its key now, which differs after a RENAME.
         columns: the names of its columns when the view was created, as the text uses them, with their slots (or their
-            positions in a view). The query does not see columns that were added later.
+            ordinals in a view). The query does not see columns that were added later.
     """
 
     written: str
@@ -396,6 +396,6 @@ FIRST_SCHEMA = Schema(NO_ID, PUBLIC, grants=(Grant(EVERYBODY, USAGE),))
 
 
 def new_table(name: str, columns: tuple[Column, ...], primary_key: PrimaryKey | None, schema: str = PUBLIC) -> Table:
-    """A draft of a table for `catalog.create_table`. Each column's slot is its position."""
+    """A draft of a table for `catalog.create_table`. Each column's slot is its ordinal."""
     slots = len(columns)
     return Table(NO_ID, name, columns, primary_key, slots=slots, shortest_record=slots, schema=schema)

@@ -215,8 +215,8 @@ def _same(value: Value) -> Value:
 
 
 def _between_integers() -> Iterator[Cast]:
-    for place, narrow in enumerate(INTEGERS):
-        for wide in INTEGERS[place + 1 :]:
+    for ordinal, narrow in enumerate(INTEGERS):
+        for wide in INTEGERS[ordinal + 1 :]:
             yield Cast(narrow, wide, CastLevel.IMPLICIT, _same)
             yield Cast(wide, narrow, CastLevel.ASSIGNMENT, integer_check(narrow))
 

@@ -95,10 +95,10 @@ class ArrayKey:
 
     def _compared(self, other: ArrayKey) -> int:
         """-1, 0 or 1 if the array is less than, equal to or greater than the other one."""
-        for one, another in with_pauses(zip(self.value, other.value, strict=False)):
-            if one == another:
+        for mine, theirs in with_pauses(zip(self.value, other.value, strict=False)):
+            if mine == theirs:
                 continue
-            left, right = order_key(one), order_key(another)
+            left, right = order_key(mine), order_key(theirs)
             if left != right:
                 return -1 if left < right else 1
         return (len(self.value) > len(other.value)) - (len(self.value) < len(other.value))

@@ -243,15 +243,15 @@ class _Reader:
             raise ValueError
 
     def read(self, text: str) -> None:
-        place = 0
-        while place < len(text):
-            found = _FIELD.match(text, place)
+        offset = 0
+        while offset < len(text):
+            found = _FIELD.match(text, offset)
             if found is None:
                 raise _WrongForm
-            kind, field, place = found.lastgroup, found.group(), found.end()
-            rest = _REST_OF_NAME.match(text, place) if kind == "word" else None
+            kind, field, offset = found.lastgroup, found.group(), found.end()
+            rest = _REST_OF_NAME.match(text, offset) if kind == "word" else None
             if rest is not None and (rest.group()[0] in "-/." or field not in _KEYWORDS):  # Jan-2-2026, Europe/Oslo
-                kind, field, place = "date", field + rest.group(), rest.end()
+                kind, field, offset = "date", field + rest.group(), rest.end()
             match kind:
                 case "time":
                     self._awaits = ""

@@ -255,13 +255,13 @@ def _number(text: str) -> tuple[int, float]:
 def _fields(text: str) -> list[re.Match[str]]:
     """The fields of a text. Spaces and punctuation are fields without a `lastgroup`."""
     fields = []
-    place = 0
-    while place < len(text):
-        field = _FIELD.match(text, place)
+    offset = 0
+    while offset < len(text):
+        field = _FIELD.match(text, offset)
         if field is None:
             raise _WrongForm
         fields.append(field)
-        place = field.end()
+        offset = field.end()
     return fields
 
 

@@ -48,7 +48,7 @@ class Node(Frozen):
     Attributes:
         kind: the operator; `$`, `@`, `last`, `string`, `number`, `word` or `variable`; or the step: `key`, `.*`, `[*]`,
             `[]`, `**`, `?`, or the name of a method.
-        operands: an operator's operands; the condition of `?`; for `[]`, a pair for each subscript, whose two parts are the
+        operands: an operator's operands; the condition of `?`; for `[]`, a pair for each subscript, whose parts are the
             same unless it is a range.
         text: the string, number, word, name of the variable or key; the pattern of `like_regex`; the template.
         flags: the flags of `like_regex`.
@@ -173,7 +173,7 @@ class _Parser:
 
     def __init__(self, tokens: list[_Token]) -> None:
         self._tokens = tokens
-        self._place = 0
+        self._cursor = 0
         self._depth = self._nodes = self._filters = self._subscripts = 0
 
     def path(self) -> JsonPath:
@@ -187,7 +187,7 @@ class _Parser:
 
     @property
     def _token(self) -> _Token:
-        return self._tokens[self._place]
+        return self._tokens[self._cursor]
 
     def _error(self) -> SqlSyntaxError:
         if self._token.kind == "end":
@@ -199,20 +199,20 @@ class _Parser:
         token = self._token
         if token.kind != "symbol" or token.text not in symbols:
             return ""
-        self._place += 1
+        self._cursor += 1
         return token.text
 
     def _word(self, word: str) -> bool:
         token = self._token
         found = token.kind == "name" and token.text.lower() == word
-        self._place += found
+        self._cursor += found
         return found
 
     def _expect(self, symbol: str) -> None:
         if not self._symbol(symbol):
             raise self._error()
 
-    def _made(self, node: Node) -> Node:
+    def _counted(self, node: Node) -> Node:
         self._nodes += 1
         if self._nodes > _MOST_NODES:
             raise _too_long()
@@ -242,19 +242,19 @@ class _Parser:
                 break
             if left.is_predicate != (operator in ("&&", "||")):
                 raise self._error()
-            left = self._made(self._binary(left, operator))
+            left = self._counted(self._binary(left, operator))
         self._depth -= 1
         return left
 
     def _operator(self, power: int) -> str:
         token = self._token
         if token.kind == "name" and token.text.lower() in ("starts", "like_regex") and power <= 2:
-            self._place += 1
+            self._cursor += 1
             return token.text.lower()
         operator = {"<>": "!="}.get(token.text, token.text)
         if token.kind != "symbol" or _POWERS.get(operator, -1) < power:
             return ""
-        self._place += 1
+        self._cursor += 1
         return operator
 
     def _binary(self, left: Node, operator: str) -> Node:
@@ -284,7 +284,7 @@ class _Parser:
         token = self._token
         if token.kind != "quoted":
             raise self._error()
-        self._place += 1
+        self._cursor += 1
         return token.text
 
     def _operand(self) -> Node:
@@ -297,10 +297,10 @@ class _Parser:
             operand = self._operand()
             if not operand.is_predicate:
                 raise self._error()
-            return self._made(Node("!", (operand,)))
+            return self._counted(Node("!", (operand,)))
         if self._token.text.lower() == "exists" and self._word("exists"):
             self._expect("(")
-            found = self._made(Node("exists", (self._value(0),)))
+            found = self._counted(Node("exists", (self._value(0),)))
             self._expect(")")
             return found
         if not self._symbol("("):
@@ -310,12 +310,12 @@ class _Parser:
         if found.is_predicate and self._word("is"):
             if not self._word("unknown"):
                 raise self._error()
-            return self._made(Node("is unknown", (found,)))
+            return self._counted(Node("is unknown", (found,)))
         return self._with_steps(found)
 
     def _signed(self, sign: str, operand: Node) -> Node:
         if operand.kind != "number" or operand.steps or operand.text is None:
-            return self._made(Node(f"sign {sign}", (operand,)))
+            return self._counted(Node(f"sign {sign}", (operand,)))
         if sign == "+":
             return operand
         negated = operand.text[1:] if operand.text.startswith("-") else f"-{operand.text}"
@@ -323,26 +323,26 @@ class _Parser:
 
     def _primary(self) -> Node:
         token = self._token
-        self._place += 1
+        self._cursor += 1
         match token.kind:
             case "number":
                 number = parse_numeric(token.text)
-                return self._made(Node("number", text=token.text if number is None else format_numeric(number)))
+                return self._counted(Node("number", text=token.text if number is None else format_numeric(number)))
             case "quoted" if token.source.startswith('"'):
-                return self._made(Node("string", text=token.text))
+                return self._counted(Node("string", text=token.text))
             case "variable":
-                return self._made(Node("variable", text=token.text))
+                return self._counted(Node("variable", text=token.text))
             case "name" if token.text in ("null", "true", "false"):
-                return self._made(Node("word", text=token.text))
+                return self._counted(Node("word", text=token.text))
             case "name" if token.text.lower() == "last":
                 if not self._subscripts:
                     raise SqlSyntaxError("LAST is allowed only in array subscripts")
-                return self._made(Node("last"))
+                return self._counted(Node("last"))
             case "symbol" if token.text == "@" and not self._filters:
                 raise SqlSyntaxError("@ is not allowed in root expressions")
             case "symbol" if token.text in ("$", "@"):
-                return self._made(Node(token.text))
-        self._place -= 1
+                return self._counted(Node(token.text))
+        self._cursor -= 1
         raise self._error()
 
     # --- steps --------------------------------------------------------------------------------------------------------
@@ -351,7 +351,7 @@ class _Parser:
         steps = list(value.steps)
         while symbol := self._symbol(".", "[", "?"):
             step = self._after_point() if symbol == "." else self._filter() if symbol == "?" else self._brackets()
-            steps.append(self._made(step))
+            steps.append(self._counted(step))
         return replace(value, steps=tuple(steps))
 
     def _filter(self) -> Node:
@@ -385,7 +385,7 @@ class _Parser:
         token = self._token
         if token.kind not in ("name", "quoted"):
             raise self._error()
-        self._place += 1
+        self._cursor += 1
         method = token.text.lower()
         if token.kind != "name" or method not in METHODS or not self._symbol("("):
             return Node("key", text=token.text)
@@ -407,7 +407,7 @@ class _Parser:
         token = self._token
         if token.kind != "number" or not token.text.isdecimal() or len(token.text) > 9:
             raise self._error()
-        self._place += 1
+        self._cursor += 1
         return int(token.text)
 
 
@@ -458,8 +458,8 @@ def _written(node: Node, *, in_brackets: bool = True) -> str:
     return text + "".join(map(_written_step, node.steps))
 
 
-def _operand_text(node: Node, place: int) -> str:
-    operand = node.operands[place]
+def _operand_text(node: Node, ordinal: int) -> str:
+    operand = node.operands[ordinal]
     return _written(operand, in_brackets=_power(operand) <= _power(node))
 
 

@@ -24,6 +24,6 @@ def encode_numeric(value: Decimal) -> bytes:
     sign, digits, _ = value.as_tuple()
     text = "".join(map(str, digits)).rstrip("0")
     text += "0" * (len(text) % 2)
-    pairs = bytes([1 + int(text[place : place + 2]) for place in range(0, len(text), 2)])
+    pairs = bytes([1 + int(text[offset : offset + 2]) for offset in range(0, len(text), 2)])
     magnitude = _HEAD.pack(value.adjusted() + 1 + _EXPONENT_OFFSET) + pairs + b"\0"
     return bytes((_NEGATIVE,)) + magnitude.translate(INVERTED) if sign else bytes((_POSITIVE,)) + magnitude

@@ -114,7 +114,7 @@ def unescape(value: AnyStr, escape: AnyStr, decode: Callable[[AnyStr], AnyStr]) 
     With `!`, `a!!b!101c` is split into `a`, ``, `b` and `101c`. The empty part shows that there were two. `decode` gets
     `101c`. Returns None if the value ends with a single escape character.
     """
-    made: list[AnyStr] = []
+    output: list[AnyStr] = []
     is_plain = True
     """Whether the next part is plain text: it follows no escape character, or two."""
     for parts in split(value, escape):
@@ -122,8 +122,8 @@ def unescape(value: AnyStr, escape: AnyStr, decode: Callable[[AnyStr], AnyStr]) 
         for part in parts:
             found.append(part if is_plain else decode(part) if part else escape)
             is_plain = not (is_plain or part)
-        made.append(value[:0].join(found))
-    return None if is_plain else joined(made, value[:0])
+        output.append(value[:0].join(found))
+    return None if is_plain else joined(output, value[:0])
 
 
 def lower(text: str) -> str:
@@ -173,10 +173,10 @@ _FEW: Final = 64
 
 def _leading(text: str, characters: set[str]) -> int:
     """The number of characters at the beginning that are in this set."""
-    place = 0
+    offset = 0
     for part in portions(text):
         rest = sum(1 for _ in dropwhile(characters.__contains__, part))
-        place += len(part) - rest
+        offset += len(part) - rest
         if rest:
             break
-    return place
+    return offset

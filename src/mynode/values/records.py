@@ -25,8 +25,8 @@ class Record:
         self.names = names
         self.values = values
 
-    def __getitem__(self, place: int) -> Any:
-        return self.values[place]
+    def __getitem__(self, ordinal: int) -> Any:
+        return self.values[ordinal]
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Record) and self.values == other.values

@@ -31,7 +31,7 @@ _LEAST: Final = Constant(-MAX_INTEGER, INTEGER)
 _GREATEST: Final = Constant(MAX_INTEGER, INTEGER)
 """The upper bound of a slice such as `a[2:]`."""
 _LETTER: Final = Function(
-    "name_subscript", (NAME, INTEGER), CHAR_BYTE, lambda name, place: name[place : place + 1] if place >= 0 else ""
+    "name_subscript", (NAME, INTEGER), CHAR_BYTE, lambda name, offset: name[offset : offset + 1] if offset >= 0 else ""
 )
 """`typname[0]` is the first letter. pg_dump asks for it."""
 
@@ -53,7 +53,7 @@ def array_value(
         raise DatatypeMismatchError(f"could not find array type for data type {common}", position=position)
     element = array if of_arrays else (array.element or array).base
     level = CastLevel.IMPLICIT if wanted is None else CastLevel.EXPLICIT
-    typed = tuple(calls.coerced(part, element, level, place) for part, place in zip(parts, positions, strict=True))
+    typed = tuple(calls.coerced(part, element, level, at) for part, at in zip(parts, positions, strict=True))
     function = array_maker(array.base, of_arrays=of_arrays)
     if all(isinstance(part, Constant) for part in typed):
         values = [part.value for part in typed if isinstance(part, Constant)]

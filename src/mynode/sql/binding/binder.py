@@ -496,8 +496,8 @@ class Binder:
         if self.in_aggregate:
             raise GroupingError("aggregate function calls cannot contain window function calls", position=node.position)
         if self.windows is None:
-            place = self.aggregates_in or "HAVING"
-            raise WindowingError(f"window functions are not allowed in {place}", position=node.position)
+            clause = self.aggregates_in or "HAVING"
+            raise WindowingError(f"window functions are not allowed in {clause}", position=node.position)
         return self.windows.call(node, over)
 
     def _aggregate(self, node: ast.FunctionCall) -> Expression:
@@ -554,13 +554,13 @@ class Binder:
         """The values of a sub-query's only row. If there is no row, all are NULL."""
         subquery = self.subquery(query)
         row = self._results.column_for(subquery, plan.OnlyRow(), ("(", ")"), RECORD, nullable=True)
-        return tuple(Call(entry_of(place, column.type), (row,)) for place, column in enumerate(subquery.columns))
+        return tuple(Call(entry_of(ordinal, column.type), (row,)) for ordinal, column in enumerate(subquery.columns))
 
     def subquery(self, query: ast.Query) -> plan.QueryNode:
         """The plan of a sub-query in this clause. Raises `FeatureNotSupportedError` if the clause allows none."""
         if self._plan_query is None:
-            place = (self.aggregates_in or "this place").removesuffix("s")
-            raise FeatureNotSupportedError(f"cannot use subquery in {place}", position=query.position)
+            clause = (self.aggregates_in or "this place").removesuffix("s")
+            raise FeatureNotSupportedError(f"cannot use subquery in {clause}", position=query.position)
         return self._plan_query(query, self)
 
     # --- shared parts -------------------------------------------------------------------------------------------------

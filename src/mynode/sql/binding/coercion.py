@@ -32,7 +32,7 @@ def coerce(
             expression = _with_unit(expression, target)
         converted = _converted(expression, target.base, level, parameters)
         restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT)
-        return converted if converted is None or restrict is None else _applied(restrict, converted)
+        return converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
     except SqlError as error:
         error.position = error.position or position
         raise
@@ -68,10 +68,10 @@ def _converted(
         return None
     if level is CastLevel.IMPLICIT and is_same_value(cast) and isinstance(expression, ColumnValue | OuterValue):
         return replace(expression, column=replace(expression.column, type=target))
-    return _applied(cast_function(cast), expression)
+    return _call_or_constant(cast_function(cast), expression)
 
 
-def _applied(function: Function, expression: Expression) -> Expression:
+def _call_or_constant(function: Function, expression: Expression) -> Expression:
     """The call of a function with one argument; for a constant, its result."""
     if not isinstance(expression, Constant) or function.takes_context:
         return Call(function, (expression,))

@@ -103,8 +103,8 @@ def _constant(constant: Constant) -> str:
 def _is_enclosed(text: str) -> bool:
     """Whether the first parenthesis is closed by the last one."""
     depth = 0
-    for place, character in enumerate(text):
+    for offset, character in enumerate(text):
         depth += (character == "(") - (character == ")")
         if depth == 0:
-            return character == ")" and place == len(text) - 1
+            return character == ")" and offset == len(text) - 1
     return False

@@ -33,7 +33,7 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
     """The index over these columns, which are those of the table."""
     with in_utc(), types_of(table):
         keys = tuple(
-            ColumnValue(columns[column.position])
+            ColumnValue(columns[column.ordinal])
             if column.expression is None
             else bind_index_expression(parse_stored_expression(column.expression), table, columns)
             for column in index.columns
@@ -62,10 +62,10 @@ def shown_index(table: Table, index: Index) -> BoundIndex:
 def column_types(table: Table, index: Index) -> list[SqlType]:
     """The types of the index's columns."""
     if not index.expressions:
-        return [table.columns[column.position].type for column in index.columns]
+        return [table.columns[column.ordinal].type for column in index.columns]
     bound = bound_index(table, index, ColumnIds().of_table(table, table.name))
     return [
-        key.type if column.expression is not None else table.columns[column.position].type
+        key.type if column.expression is not None else table.columns[column.ordinal].type
         for key, column in zip(bound.keys, index.columns, strict=True)
     ]
 
@@ -85,7 +85,7 @@ def column_names(table: Table, index: Index) -> list[str]:
     found: list[str] = []
     for column in (*index.columns, *map(KeyColumn, index.included)):
         if column.expression is None:
-            name = table.columns[column.position].name
+            name = table.columns[column.ordinal].name
         else:
             name = implied_name(parse_stored_expression(column.expression)).replace("?column?", "expr")
         numbered = (f"{name}{number}" for number in count(1))
@@ -93,8 +93,8 @@ def column_names(table: Table, index: Index) -> list[str]:
     return found
 
 
-def _binder(table: Table, columns: Sequence[PlanColumn], place: str) -> Binder:
-    return Binder(Scope((Source(table.name, tuple(columns)),)), ParameterTypes({}), ColumnIds(), place)
+def _binder(table: Table, columns: Sequence[PlanColumn], clause: str) -> Binder:
+    return Binder(Scope((Source(table.name, tuple(columns)),)), ParameterTypes({}), ColumnIds(), clause)
 
 
 @contextmanager

@@ -246,8 +246,8 @@ def _refuse_virtual(name: ast.TableName) -> None:
 
 
 def find_column(table: Table, name: str, position: int) -> int:
-    """The position in the table, from 0, of a column that an INSERT or UPDATE names. Raises `UndefinedColumnError`."""
-    found = table.position_of(name)
+    """The ordinal in the table, from 0, of a column that an INSERT or UPDATE names. Raises `UndefinedColumnError`."""
+    found = table.ordinal_of(name)
     if found is not None:
         return found
     near = get_close_matches(name, [column.name for column in table.columns], 1, cutoff=0.5)
@@ -294,7 +294,7 @@ def full_type_name(oid: int, name: str) -> str:
     """The name of an enumerated type or domain with its schema, as SQL writes it."""
     catalog = _TYPES.get(None)
     for schema in () if catalog is None else catalog.schemas.values():
-        if any(one.oid == oid for one in schema.types):
+        if any(type_.oid == oid for type_ in schema.types):
             return f"{quoted(schema.name)}.{quoted(name)}"
     return quoted(name)
 

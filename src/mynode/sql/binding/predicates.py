@@ -65,7 +65,7 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
             f"operator does not exist: {parts[0].type} {symbol} {parts[1].type}", position=node.position
         )
     function = resolve_function(name, [TEXT, TEXT, TEXT], node.position)
-    return negated(calls.applied(function, [*parts, *escape], positions), node.negated)
+    return negated(calls.call_of(function, [*parts, *escape], positions), node.negated)
 
 
 def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int) -> Expression:

@@ -47,7 +47,7 @@ def entries_of(value: Expression) -> Row:
     """The entries of a row value."""
     if isinstance(value, Call) and value.function.name == ROW:
         return value.arguments
-    return [Call(entry_of(place, type_), (value,)) for place, (_, type_) in enumerate(value.type.fields)]
+    return [Call(entry_of(ordinal, type_), (value,)) for ordinal, (_, type_) in enumerate(value.type.fields)]
 
 
 def all_entries(value: Expression, position: int) -> list[tuple[str, Expression]]:

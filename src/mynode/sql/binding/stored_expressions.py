@@ -67,11 +67,11 @@ def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
     generated: list[tuple[int, Expression]] = []
     checks: list[plan.CheckRule] = []
     with _without_positions():
-        for position, column in enumerate(table.columns):
+        for ordinal, column in enumerate(table.columns):
             if column.generated is not None:
                 node = parse_stored_expression(column.generated)
                 with in_utc():
-                    generated.append((position, bind_generated(node, column, table, columns, ids)))
+                    generated.append((ordinal, bind_generated(node, column, table, columns, ids)))
         checks += domain_rules(table, columns, ids)
         for check in sorted(table.checks, key=lambda check: check.name):
             condition = bind_check(parse_stored_expression(check.condition), table, columns, ids)

@@ -24,7 +24,7 @@ from mynode.sql.plan.parts import outer_columns
 
 @dataclass(frozen=True, slots=True)
 class EachRow:
-    """Marks a set-returning function in a select list. `applied` replaces it by a `FunctionRows`."""
+    """Marks a set-returning function in a select list. `with_subqueries` replaces it by a `FunctionRows`."""
 
     operands: tuple[Expression, ...]
     function: Function
@@ -62,7 +62,7 @@ def operands(pending: Iterable[Pending]) -> list[Expression]:
     return [operand for each in pending for operand in each.operands]
 
 
-def applied(node: plan.QueryNode, pending: Iterable[Pending]) -> plan.QueryNode:
+def with_subqueries(node: plan.QueryNode, pending: Iterable[Pending]) -> plan.QueryNode:
     """The node with an `Apply` above it for each sub-query, so that its rows have the results as extra columns.
 
     Functions that return rows are called together for each row of the node, as PostgreSQL does: `SELECT
@@ -126,7 +126,7 @@ def value_rows(
         return plan.ValueRows(tuple(row for row, _ in rows), columns)
     if len(rows) == 1:
         row, pending = rows[0]
-        return plan.Project(applied(plan.ValueRows(((),), ()), pending), row, columns)
+        return plan.Project(with_subqueries(plan.ValueRows(((),), ()), pending), row, columns)
     middle = len(rows) // 2
     left, right = (value_rows(half, _again(columns, ids), ids) for half in (rows[:middle], rows[middle:]))
     return plan.SetOperation(plan.SetOperator.UNION, left, right, columns)
@@ -150,7 +150,7 @@ def limited(
 
     if not pending:
         return cut(limit, offset)
-    results = applied(plan.ValueRows(((),), ()), pending)
+    results = with_subqueries(plan.ValueRows(((),), ()), pending)
     limit, offset = (part and as_outer(part, frozenset(results.columns)) for part in (limit, offset))
     joined = plan.LookupJoin(plan.JoinKind.INNER, results, cut(limit, offset))
     return plan.Project(joined, tuple(map(ColumnValue, node.columns)), node.columns)
@@ -169,7 +169,7 @@ def per_row(
     known = frozenset(columns)
 
     def with_results(node: plan.QueryNode, pending: Sequence[Pending]) -> plan.QueryNode:
-        return applied(node, [each.with_operands(lambda operand: as_outer(operand, known)) for each in pending])
+        return with_subqueries(node, [each.with_operands(lambda operand: as_outer(operand, known)) for each in pending])
 
     node: plan.QueryNode = plan.ValueRows(((),), ())
     if condition is not None:

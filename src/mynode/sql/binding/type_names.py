@@ -21,9 +21,9 @@ def with_type_names(text: str, new_name: Callable[[ast.TypeName], str | None], *
         node.position: new for node in ast.walk(tree) if isinstance(node, ast.TypeName) and (new := new_name(node))
     }
     tokens = list(tokenize(text)) if names else []
-    for place, token in reversed(list(enumerate(tokens))):
+    for ordinal, token in reversed(list(enumerate(tokens))):
         if token.position in names:
-            first = tokens[place - 2] if tokens[place - 1].symbol == "." else token
+            first = tokens[ordinal - 2] if tokens[ordinal - 1].symbol == "." else token
             text = text[: first.position - 1] + names[token.position] + text[token.position - 1 + len(token.text) :]
     return text
 

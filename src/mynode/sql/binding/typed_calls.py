@@ -48,15 +48,15 @@ class TypedCalls:
             operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
             types = [operand.type for operand in operands]
         function = resolve_operator(symbol, types, position, untyped_parameter=_has_untyped_parameter(operands))
-        return self.applied(function, operands, positions)
+        return self.call_of(function, operands, positions)
 
     def function(self, name: str, arguments: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
         """A call of a function by its name."""
         types = [argument.type for argument in arguments]
         function = resolve_function(name, types, position, untyped_parameter=_has_untyped_parameter(arguments))
-        return self.applied(function, arguments, positions)
+        return self.call_of(function, arguments, positions)
 
-    def applied(self, function: Function, operands: Sequence[Expression], positions: Sequence[int]) -> Call:
+    def call_of(self, function: Function, operands: Sequence[Expression], positions: Sequence[int]) -> Call:
         """A call of a function that is already chosen. `positions` can be shorter than `operands`."""
         padded = [*positions, *[0] * (len(operands) - len(positions))]
         parameters = function.parameters_for(len(operands))

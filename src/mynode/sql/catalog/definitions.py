@@ -53,7 +53,7 @@ def index_columns(table: Table, index: Index | PrimaryKey, *, pretty: bool = Fal
 
 def _keys(table: Table, index: Index | PrimaryKey, *, pretty: bool) -> list[str]:
     if isinstance(index, PrimaryKey):
-        return [quoted(table.columns[position].name) for position in index.columns]
+        return [quoted(table.columns[ordinal].name) for ordinal in index.columns]
     keys = shown_index(table, index).keys
     return [quoted(key.column.name) if isinstance(key, ColumnValue) else key_text(key, pretty=pretty) for key in keys]
 
@@ -107,7 +107,7 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
         case PrimaryKey() as key:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
         case Index() as index:
-            return f"UNIQUE ({_names(table, (column.position for column in index.columns))})"
+            return f"UNIQUE ({_names(table, (column.ordinal for column in index.columns))})"
         case Check() as check:
             return check_definition(check, pretty=pretty)
         case ForeignKey() as foreign:
@@ -141,11 +141,11 @@ def _without_parentheses(expression: str) -> str:
     *tokens, end = tokenize(expression)
     opened: list[int] = []
     closed_by: dict[int, int] = {}
-    for place, token in enumerate(tokens):
+    for ordinal, token in enumerate(tokens):
         if token.symbol == "(":
-            opened.append(place)
+            opened.append(ordinal)
         elif token.symbol == ")":
-            closed_by[opened.pop()] = place
+            closed_by[opened.pop()] = ordinal
     pairs = 0
     while closed_by.get(pairs) == len(tokens) - 1 - pairs:
         pairs += 1
@@ -154,11 +154,11 @@ def _without_parentheses(expression: str) -> str:
 
 
 def columns_in(condition: str, table: Table) -> tuple[int, ...]:
-    """The positions of the table's columns that the condition uses."""
+    """The ordinals of the table's columns that the condition uses."""
     tree = parse_stored_expression(condition)
     named = {node.column for node in ast.walk(tree) if isinstance(node, ast.ColumnReference)}
-    return tuple(position for position, column in enumerate(table.columns) if column.name in named)
+    return tuple(ordinal for ordinal, column in enumerate(table.columns) if column.name in named)
 
 
-def _names(table: Table, positions: Iterable[int]) -> str:
-    return ", ".join(quoted(table.columns[position].name) for position in positions)
+def _names(table: Table, ordinals: Iterable[int]) -> str:
+    return ", ".join(quoted(table.columns[ordinal].name) for ordinal in ordinals)

@@ -28,7 +28,7 @@ _LONGEST_NAME: Final = 1_000
 """In characters, with the quotes and the name of the schema."""
 _FUNCTIONS: Final = ("pg_catalog.pg_proc", 1)
 _NAMED: Final = {REGNAMESPACE: ("pg_catalog.pg_namespace", 1), REGROLE: ("pg_catalog.pg_authid", 1)}
-"""The system tables for objects that are not relations, and the position of their names."""
+"""The system tables for objects that are not relations, and the ordinal of their names."""
 
 
 class CatalogFacts:
@@ -52,10 +52,10 @@ class CatalogFacts:
             relation = self._objects.relation(schema, name)
             return None if relation is None else relation.oid
         if kind is REGTYPE:
-            oids = {each.name: one.oid for each, one in user_types(self._objects.catalog) if one.name == name}
+            oids = {each.name: type_.oid for each, type_ in user_types(self._objects.catalog) if type_.name == name}
             return next(filter(None, map(oids.get, search_path() if schema is None else (schema,))), None)
-        table, place = _NAMED.get(kind, _FUNCTIONS)
-        found = system_rows_with(table, place, name, self._objects)
+        table, ordinal = _NAMED.get(kind, _FUNCTIONS)
+        found = system_rows_with(table, ordinal, name, self._objects)
         return int(str(found[0][0])) if found else None
 
     def name_of(self, kind: SqlType, oid: int) -> str | None:
@@ -67,14 +67,14 @@ class CatalogFacts:
             name = quoted(relation.name)
             return name if self._objects.is_visible(relation) else f"{quoted(relation.schema)}.{name}"
         if kind is REGTYPE:
-            for schema, one in user_types(self._objects.catalog):
-                if oid == one.oid or (oid == one.type.array_oid and not one.is_domain):
+            for schema, type_ in user_types(self._objects.catalog):
+                if oid == type_.oid or (oid == type_.type.array_oid and not type_.is_domain):
                     prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
-                    return prefix + quoted(one.name) + ("" if oid == one.oid else "[]")
+                    return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
             return None
-        table, place = _NAMED.get(kind, _FUNCTIONS)
+        table, ordinal = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, 0, oid, self._objects)
-        return quoted(str(found[0][place])) if found else None
+        return quoted(str(found[0][ordinal])) if found else None
 
     def is_visible(self, oid: int) -> bool | None:
         relation = self._objects.relations.get(oid)
@@ -103,8 +103,10 @@ class CatalogFacts:
         found = system_rows_with("pg_catalog.pg_proc", 0, oid, self._objects)
         if not found:
             return None
-        places = {column.name: place for place, column in enumerate(system_tables()["pg_catalog.pg_proc"].columns)}
-        types, result, returns_set = (found[0][places[name]] for name in ("proargtypes", "prorettype", "proretset"))
+        ordinals = {
+            column.name: ordinal for ordinal, column in enumerate(system_tables()["pg_catalog.pg_proc"].columns)
+        }
+        types, result, returns_set = (found[0][ordinals[name]] for name in ("proargtypes", "prorettype", "proretset"))
         arguments = ", ".join(
             format_type(int(str(type_)), None) for type_ in (types if isinstance(types, tuple) else ())
         )
@@ -114,10 +116,10 @@ class CatalogFacts:
         relation = self._relation(table)
         if relation is None or not isinstance(relation.of, Table):
             raise UndefinedTableError(f'relation "{table}" does not exist')
-        position = relation.of.position_of(column)
-        if position is None:
+        ordinal = relation.of.ordinal_of(column)
+        if ordinal is None:
             raise UndefinedColumnError(f'column "{column}" of relation "{relation.name}" does not exist')
-        owner = (relation.of.key, relation.of.columns[position].slot)
+        owner = (relation.of.key, relation.of.columns[ordinal].slot)
         owned = [sequence for sequence in self._objects.catalog.sequences.values() if sequence.belongs_to == owner]
         return f"{quoted(owned[0].schema)}.{quoted(owned[0].name)}" if owned else None
 

@@ -63,11 +63,11 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted({*catalog.tables, *catalog.views}):
         view = catalog.views.get(name)
         if view is not None:
-            for place, shown in enumerate(view.columns, 1):
-                described = (shown.name, place, None, "YES", *_type_columns(catalog, shown.type))
-                yield (*_of(catalog, name), *described, "NO", None, "NEVER", None, "NO", str(place), "NO", None)
+            for ordinal, shown in enumerate(view.columns, 1):
+                described = (shown.name, ordinal, None, "YES", *_type_columns(catalog, shown.type))
+                yield (*_of(catalog, name), *described, "NO", None, "NEVER", None, "NO", str(ordinal), "NO", None)
             continue
-        for place, column in enumerate(catalog.tables[name].columns, 1):
+        for ordinal, column in enumerate(catalog.tables[name].columns, 1):
             identity, value = _IDENTITY.get(column.identity), default_of(catalog.tables[name], column)
             value = value and for_showing(value, DEFAULT_SEARCH_PATH)
             default, generation = (value, None) if column.generated is None else (None, value)
@@ -75,7 +75,7 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
                 *(
                     *_of(catalog, name),
                     column.name,
-                    place,
+                    ordinal,
                     default,
                     _yes(not column.not_null),
                 ),
@@ -86,7 +86,7 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
                     "NEVER" if generation is None else "ALWAYS",
                     generation,
                     "YES" if generation is None else "NO",
-                    str(place),
+                    str(ordinal),
                     "NO",
                     column.domain.name if column.domain else None,
                 ),
@@ -134,7 +134,7 @@ class _Constraint:
     """A constraint of a table.
 
     Attributes:
-        columns: the positions of its columns, if it is a key.
+        columns: the ordinals of its columns, if it is a key.
         used: the table and the columns that it needs.
     """
 
@@ -153,14 +153,14 @@ class _Constraint:
 
     @property
     def key_names(self) -> tuple[str, ...]:
-        return tuple(self.table.columns[position].name for position in self.columns)
+        return tuple(self.table.columns[ordinal].name for ordinal in self.columns)
 
 
 def _sequence_rows(catalog: Catalog) -> Iterator[Row]:
     for key in sorted(catalog.sequences):
-        one = catalog.sequences[key]
-        numbers = (str(one.start), str(one.minimum), str(one.maximum), str(one.increment))
-        yield (*_of(catalog, key), str(one.type), 8 * one.type.length, 2, 0, *numbers, _yes(one.cycles))
+        sequence = catalog.sequences[key]
+        numbers = (str(sequence.start), str(sequence.minimum), str(sequence.maximum), str(sequence.increment))
+        yield (*_of(catalog, key), str(sequence.type), 8 * sequence.type.length, 2, 0, *numbers, _yes(sequence.cycles))
 
 
 def _constraints(catalog: Catalog) -> Iterator[_Constraint]:
@@ -170,18 +170,18 @@ def _constraints(catalog: Catalog) -> Iterator[_Constraint]:
             yield _key(table, key.name, "PRIMARY KEY", key.columns)
         for index in table.indexes:
             if index.is_constraint:
-                yield _key(table, index.name, "UNIQUE", tuple(column.position for column in index.columns))
+                yield _key(table, index.name, "UNIQUE", tuple(column.ordinal for column in index.columns))
         for foreign in table.foreign_keys:
             used = (foreign.table, foreign.referenced)
             yield _Constraint(table, foreign.name, "FOREIGN KEY", foreign.columns, used, foreign_key=foreign)
         for check in table.checks:
-            used = (table.key, tuple(table.columns[position].name for position in columns_in(check.condition, table)))
+            used = (table.key, tuple(table.columns[ordinal].name for ordinal in columns_in(check.condition, table)))
             yield _Constraint(table, check.name, "CHECK", (), used, condition=check.condition)
 
 
 def _key(table: Table, name: str, kind: str, columns: tuple[int, ...]) -> _Constraint:
     return _Constraint(
-        table, name, kind, columns, (table.key, tuple(table.columns[position].name for position in columns))
+        table, name, kind, columns, (table.key, tuple(table.columns[ordinal].name for ordinal in columns))
     )
 
 
@@ -192,13 +192,13 @@ def _table_constraint_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _key_column_rows(catalog: Catalog) -> Iterator[Row]:
     for constraint in _constraints(catalog):
-        for position, column in enumerate(constraint.key_names, 1):
+        for ordinal, column in enumerate(constraint.key_names, 1):
             referenced = None
             if constraint.foreign_key is not None:
                 key = _referenced_key(catalog, constraint.foreign_key)
-                name = constraint.foreign_key.referenced[position - 1]
+                name = constraint.foreign_key.referenced[ordinal - 1]
                 referenced = None if key is None else key.key_names.index(name) + 1
-            yield (*_of(catalog, constraint.key), *_of(catalog, constraint.table.key), column, position, referenced)
+            yield (*_of(catalog, constraint.key), *_of(catalog, constraint.table.key), column, ordinal, referenced)
 
 
 def _constraint_column_rows(catalog: Catalog) -> Iterator[Row]:

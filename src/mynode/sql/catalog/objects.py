@@ -88,7 +88,7 @@ class CatalogObjects:
         schemas: their oids, by name.
         relations: by their oids.
         constraints: by their oids.
-        defaults: for each column with a default, its table and position, by the default's oid.
+        defaults: for each column with a default, its table and ordinal, by the default's oid.
     """
 
     __slots__ = ("_by_name", "_checksums", "_kept", "catalog", "constraints", "defaults", "relations", "schemas")
@@ -105,9 +105,9 @@ class CatalogObjects:
         self._by_name = {(relation.schema, relation.name): relation for relation in reversed(found)}
         self.constraints = {constraint.oid: constraint for constraint in self._found_constraints()}
         self.defaults = {
-            self._checksums["default", table.key, column.name]: (table, position)
+            self._checksums["default", table.key, column.name]: (table, ordinal)
             for table in catalog.tables.values()
-            for position, column in enumerate(table.columns)
+            for ordinal, column in enumerate(table.columns)
             if has_default(column)
         }
 
@@ -180,11 +180,11 @@ class CatalogObjects:
     def _unique_index(self, foreign: ForeignKey) -> int:
         """The oid of the index that makes the referenced columns unique."""
         table = self.catalog.tables[foreign.table]
-        wanted = {table.position_of(name) for name in foreign.referenced}
+        wanted = {table.ordinal_of(name) for name in foreign.referenced}
         if table.primary_key is not None and set(table.primary_key.columns) == wanted:
             return self.oid_of(relation_key(table.schema, table.primary_key.name))
         for index in table.indexes:
-            if index.is_unique and {column.position for column in index.columns} == wanted:
+            if index.is_unique and {column.ordinal for column in index.columns} == wanted:
                 return FIRST_ID + index.id
         return 0
 
@@ -204,7 +204,7 @@ def has_default(column: Column) -> bool:
 
 def key_columns(index: Index | PrimaryKey) -> abc.Sequence[KeyColumn]:
     """The columns of an index or of a primary key."""
-    return index.columns if isinstance(index, Index) else [KeyColumn(position) for position in index.columns]
+    return index.columns if isinstance(index, Index) else [KeyColumn(ordinal) for ordinal in index.columns]
 
 
 def _system_relations() -> Iterator[Relation]:

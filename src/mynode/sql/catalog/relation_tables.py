@@ -95,10 +95,10 @@ def _columns(relation: Relation) -> abc.Sequence[Column]:
     if isinstance(of, View):
         return [Column(column.name, column.type, False, 0) for column in of.columns]
     if isinstance(index, Index):
-        types = [*column_types(of, index), *(of.columns[position].type for position in index.included)]
+        types = [*column_types(of, index), *(of.columns[ordinal].type for ordinal in index.included)]
         return [Column(name, type_, False, 0) for name, type_ in zip(column_names(of, index), types, strict=True)]
     if index is not None:
-        return [Column(of.columns[position].name, of.columns[position].type, False, 0) for position in index.columns]
+        return [Column(of.columns[ordinal].name, of.columns[ordinal].type, False, 0) for ordinal in index.columns]
     return of.columns
 
 
@@ -122,8 +122,8 @@ def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
 
 
 def _defaults(objects: CatalogObjects) -> Iterator[Row]:
-    for oid, (table, position) in objects.defaults.items():
-        yield oid, objects.oid_of(table.key), position + 1, default_of(table, table.columns[position])
+    for oid, (table, ordinal) in objects.defaults.items():
+        yield oid, objects.oid_of(table.key), ordinal + 1, default_of(table, table.columns[ordinal])
 
 
 def _views(objects: CatalogObjects) -> Iterator[Row]:
@@ -159,13 +159,13 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
         is_key = isinstance(index, PrimaryKey)
         included: tuple[int, ...]
         if isinstance(index, PrimaryKey):
-            types, included, is_ready = [table.columns[position].type for position in index.columns], (), True
+            types, included, is_ready = [table.columns[ordinal].type for ordinal in index.columns], (), True
         else:
             types, included, is_ready = column_types(table, index), index.included, index.is_ready
         yield (
             *(relation.oid, objects.oid_of(table.key), len(columns) + len(included), len(columns)),
             *(isinstance(index, PrimaryKey) or index.is_unique, is_key, True, is_ready, True, True),
-            Vector(position + 1 for position in (*(column.position for column in columns), *included)),
+            Vector(ordinal + 1 for ordinal in (*(column.ordinal for column in columns), *included)),
             Vector(facts_of(type_).collation for type_ in types),
             Vector(map(operator_class, types, pattern_classes(table, index))),
             Vector(column.descending + 2 * column.nulls_first for column in columns),
@@ -185,7 +185,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         yield (
             *(constraint.oid, of.name, objects.schemas[table.schema], constraint.kind, True, objects.oid_of(table.key)),
             *(constraint.index, *_referenced(of, objects), True, constraint.kind != "c"),
-            tuple(position + 1 for position in _constrained(of, table)),
+            tuple(ordinal + 1 for ordinal in _constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
             *((of.deferrable, of.deferred) if isinstance(of, ForeignKey) else (False, False)),
             0,
@@ -198,10 +198,10 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _constrained(of: PrimaryKey | Index | ForeignKey | Check, table: Table) -> tuple[int, ...]:
-    """The positions of the constraint's columns."""
+    """The ordinals of the constraint's columns."""
     if isinstance(of, Check):
         return columns_in(of.condition, table)
-    return tuple(column.position for column in of.columns) if isinstance(of, Index) else of.columns
+    return tuple(column.ordinal for column in of.columns) if isinstance(of, Index) else of.columns
 
 
 def _referenced(of: PrimaryKey | Index | ForeignKey | Check, objects: CatalogObjects) -> Row:
@@ -209,7 +209,7 @@ def _referenced(of: PrimaryKey | Index | ForeignKey | Check, objects: CatalogObj
     if not isinstance(of, ForeignKey):
         return 0, " ", " ", " ", None
     parent = objects.catalog.tables[of.table]
-    numbers = tuple((parent.position_of(name) or 0) + 1 for name in of.referenced)
+    numbers = tuple((parent.ordinal_of(name) or 0) + 1 for name in of.referenced)
     match_type = "f" if of.match_full else "s"
     return objects.oid_of(of.table), _ACTIONS[of.on_update], _ACTIONS[of.on_delete], match_type, numbers
 
@@ -229,7 +229,7 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
             if column.comment is not None:
                 yield relation.oid, CLASS_OID, number, column.comment
     for name, schema in objects.catalog.schemas.items():
-        yield from ((one.oid, _TYPE_OID, 0, one.comment) for one in schema.types if one.comment is not None)
+        yield from ((type_.oid, _TYPE_OID, 0, type_.comment) for type_ in schema.types if type_.comment is not None)
         if schema.comment is not None:
             yield objects.schemas[name], NAMESPACE_OID, 0, schema.comment
     for constraint in objects.constraints.values():
@@ -249,10 +249,17 @@ def _sequences(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _sequence_texts(objects: CatalogObjects) -> Iterator[Row]:
-    for _, one in sorted(objects.catalog.sequences.items()):
-        numbers = one.start, one.minimum, one.maximum, one.increment, one.cycles, one.cache
-        owner = objects.role_name(access_of(one, objects.catalog).owner)
-        yield one.schema, one.name, owner, ObjectId(one.type.oid, str(one.type)), *numbers
+    for _, sequence in sorted(objects.catalog.sequences.items()):
+        numbers = (
+            sequence.start,
+            sequence.minimum,
+            sequence.maximum,
+            sequence.increment,
+            sequence.cycles,
+            sequence.cache,
+        )
+        owner = objects.role_name(access_of(sequence, objects.catalog).owner)
+        yield sequence.schema, sequence.name, owner, ObjectId(sequence.type.oid, str(sequence.type)), *numbers
 
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
@@ -260,12 +267,12 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
 
     A domain depends on its type, so that pg_dump writes the type first.
     """
-    for _, one in user_types(objects.catalog):
-        if one.is_domain:
-            yield _TYPE_OID, one.oid, _TYPE_OID, (one.base or one.type.element or one.type).oid, 0, "n"
-    for oid, (of, position) in objects.defaults.items():
-        yield _DEFAULT_OID, oid, CLASS_OID, objects.oid_of(of.key), position + 1, "a"
-        sequence = of.columns[position].sequence
+    for _, type_ in user_types(objects.catalog):
+        if type_.is_domain:
+            yield _TYPE_OID, type_.oid, _TYPE_OID, (type_.base or type_.type.element or type_.type).oid, 0, "n"
+    for oid, (of, ordinal) in objects.defaults.items():
+        yield _DEFAULT_OID, oid, CLASS_OID, objects.oid_of(of.key), ordinal + 1, "a"
+        sequence = of.columns[ordinal].sequence
         if sequence is not None and sequence.key in objects.catalog.sequences:
             yield _DEFAULT_OID, oid, CLASS_OID, objects.oid_of(sequence.key), 0, "n"
     for sequence in objects.catalog.sequences.values():

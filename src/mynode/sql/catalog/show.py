@@ -17,8 +17,8 @@ def show_columns(table: Table, ids: ColumnIds) -> plan.Select:
     key = table.primary_key.columns if table.primary_key else ()
     return _described(
         [
-            (column.name, column.type, not column.not_null, key.index(place) + 1 if place in key else None)
-            for place, column in enumerate(table.columns)
+            (column.name, column.type, not column.not_null, key.index(ordinal) + 1 if ordinal in key else None)
+            for ordinal, column in enumerate(table.columns)
         ],
         ids,
     )

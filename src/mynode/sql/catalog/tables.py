@@ -64,23 +64,23 @@ def system_rows(name: str, objects: CatalogObjects) -> Sequence[Row]:
     return objects.kept(name, lambda: list(_computed(name, objects)))
 
 
-def system_rows_with(name: str, place: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
-    """The rows with this value in the column at position `place`."""
+def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
+    """The rows with this value in the column at `ordinal`."""
     filling = FILLINGS.get(name)
-    if place == 0 and filling is not None and filling.of_relation is not None and isinstance(value, int):
+    if ordinal == 0 and filling is not None and filling.of_relation is not None and isinstance(value, int):
         relation = objects.relations.get(value)
         if relation is None:
             return ()
         rows = _completed(name, filling.columns, filling.of_relation(relation))
-        return objects.kept((name, place, value), lambda: list(rows))
+        return objects.kept((name, ordinal, value), lambda: list(rows))
 
     def by_value() -> dict[Value, list[Row]]:
         found: defaultdict[Value, list[Row]] = defaultdict(list)
         for row in with_pauses(system_rows(name, objects)):
-            found[row[place]].append(row)
+            found[row[ordinal]].append(row)
         return dict(found)
 
-    return objects.kept((name, place), by_value).get(value, ())
+    return objects.kept((name, ordinal), by_value).get(value, ())
 
 
 def live_rows(name: str, settings: SessionSettings | None, now: datetime, *, is_operator: bool) -> list[Row]:

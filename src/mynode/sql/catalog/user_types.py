@@ -13,37 +13,37 @@ from mynode.values.types import Row, array_of
 
 def user_types(catalog: Catalog) -> Iterator[tuple[Schema, UserType]]:
     """All enumerated types and domains, each with its schema."""
-    return ((schema, one) for _, schema in sorted(catalog.schemas.items()) for one in schema.types)
+    return ((schema, type_) for _, schema in sorted(catalog.schemas.items()) for type_ in schema.types)
 
 
 def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
     """The rows of `pg_type` for enumerated types and domains."""
-    for schema, one in user_types(objects.catalog):
-        place = objects.schemas[schema.name], one.owner
-        row, of_array = type_rows((one.type, array_of(one.type) or one.type))
-        if one.is_domain:
-            base = (one.type.modifier, one.type.oid) if one.base is None else (-1, one.base.oid)
-            rules = one.not_null, one.default, one.default
-            yield one.oid, one.name, *row[2:5], False, 0, 0, *row[8:], *place, "d", True, ",", *base, *rules
+    for schema, type_ in user_types(objects.catalog):
+        home = objects.schemas[schema.name], type_.owner
+        row, of_array = type_rows((type_.type, array_of(type_.type) or type_.type))
+        if type_.is_domain:
+            base = (type_.type.modifier, type_.type.oid) if type_.base is None else (-1, type_.base.oid)
+            rules = type_.not_null, type_.default, type_.default
+            yield type_.oid, type_.name, *row[2:5], False, 0, 0, *row[8:], *home, "d", True, ",", *base, *rules
         else:
-            yield *row, *place, "e", True, ",", -1, 0, False, None, None
-            yield *of_array, *place, "b", True, ",", -1, 0, False, None, None
+            yield *row, *home, "e", True, ",", -1, 0, False, None, None
+            yield *of_array, *home, "b", True, ",", -1, 0, False, None, None
 
 
 def label_rows(objects: CatalogObjects) -> Iterator[Row]:
     """The rows of `pg_enum`."""
-    enums = [one.type for _, one in user_types(objects.catalog) if not one.is_domain]
+    enums = [type_.type for _, type_ in user_types(objects.catalog) if not type_.is_domain]
     oids = checksum_oids((str(enum.oid), label) for enum in enums for label in enum.labels)
     for enum in enums:
-        for place, label in enumerate(enum.labels, 1):
-            yield oids[str(enum.oid), label], enum.oid, float(place), label
+        for ordinal, label in enumerate(enum.labels, 1):
+            yield oids[str(enum.oid), label], enum.oid, float(ordinal), label
 
 
 def domain_checks(objects: CatalogObjects) -> dict[int, tuple[Schema, UserType, Check]]:
     """The constraints of all domains, by their oids."""
     found: dict[tuple[str, ...], tuple[Schema, UserType, Check]] = {
-        (str(one.oid), check.name): (schema, one, check)
-        for schema, one in user_types(objects.catalog)
-        for check in one.checks
+        (str(type_.oid), check.name): (schema, type_, check)
+        for schema, type_ in user_types(objects.catalog)
+        for check in type_.checks
     }
     return {oid: found[key] for key, oid in checksum_oids(iter(found)).items()}

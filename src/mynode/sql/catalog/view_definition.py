@@ -26,7 +26,7 @@ def view_definition(view: View, catalog: Catalog, path: SearchPath | None = None
         for reference, _ in named_tables(parse_stored_query(text))
         if (use := use_of(bound, reference.table)) and (renamed := _renamed(reference, use, catalog, path)) is not None
     ]
-    for reference, renamed in sorted(changed, key=lambda one: one[0].position, reverse=True):
+    for reference, renamed in sorted(changed, key=lambda pair: pair[0].position, reverse=True):
         start = reference.position - 1
         text = text[:start] + renamed + text[_end(text, reference) :]
     return text

@@ -151,7 +151,7 @@ class _AccessChange:
             defaults = {(each.kind, each.schema): each.grants for each in creator.defaults}
             for schema in schemas or [None]:
                 defaults[kind, schema] = change(defaults.get((kind, schema), ()))
-            kept = tuple(DefaultGrants(*place, grants) for place, grants in defaults.items() if grants)
+            kept = tuple(DefaultGrants(*target, grants) for target, grants in defaults.items() if grants)
             put_role(self._transaction, replace(creator, defaults=kept))
 
     # --- owners -------------------------------------------------------------------------------------------------------
@@ -172,7 +172,7 @@ class _AccessChange:
             pause_if_due()
             changed = replace(on, owner=new) if on.owner in old else on
             if isinstance(changed, Schema):
-                types = tuple(replace(one, owner=new) if one.owner in old else one for one in changed.types)
+                types = tuple(replace(type_, owner=new) if type_.owner in old else type_ for type_ in changed.types)
                 changed = replace(changed, types=types)
             if changed != on:
                 self._put(changed)

@@ -153,8 +153,8 @@ def _rewriting(
         transaction, table = context.transaction, new.table
         not_null = [column.name for column in table.columns if column.not_null]
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
-        numbered = {place: table.columns[place] for place in node.numbered}
-        counters = {place: next_number(column) for place, column in numbered.items()}
+        numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
+        counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
         try:
             if counters:
                 _reserve(old, [column.sequence.counter for column in numbered.values() if column.sequence], context)

@@ -49,7 +49,7 @@ from mynode.sql.execution.function_rows import function_rows
 from mynode.sql.execution.insert_or import insert_or
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, lookup_joined
 from mynode.sql.execution.kept_filter import Lookup, kept_filter
-from mynode.sql.execution.output import Returning, long_places, select, select_at_once
+from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import row_check
 from mynode.sql.execution.scan import Given, key_points, key_range, row_at, scan, whole
@@ -117,8 +117,8 @@ class Builder:
             case plan.Select():
                 at_once = self._at_once(node.input)
                 if at_once is not None:
-                    return select_at_once(at_once, long_places(node.input.columns))
-                return select(self.query(node.input), long_places(node.input.columns))
+                    return select_at_once(at_once, long_ordinals(node.input.columns))
+                return select(self.query(node.input), long_ordinals(node.input.columns))
             case plan.Insert():
                 return self._insert(node)
             case plan.Update():
@@ -217,10 +217,10 @@ class Builder:
         rows = self._found(node.input, len(node.table.columns))
         return changes.once_each(rows, len(node.table.columns), in_merge=self._in_merge) if node.repeats else rows
 
-    def _found(self, node: plan.QueryNode, key_place: int | None = None) -> Batches:
+    def _found(self, node: plan.QueryNode, key_ordinal: int | None = None) -> Batches:
         """The rows that a statement changes. They are collected first if it could otherwise read its own writes."""
         if self._among_changes:
-            return as_before(self.query(node), key_place, in_merge=self._in_merge)
+            return as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
         return self.query(node) if _reads_at_once(node) else operators.gathered(self.query(node))
 
     def _at_once(self, node: plan.QueryNode) -> RowsOf | None:
@@ -304,7 +304,7 @@ class Builder:
                 return lookup_joined(
                     self.query(node.left),
                     self.query(node.right),
-                    [(column.id, place) for place, column in enumerate(node.left.columns)],
+                    [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns)],
                     len(node.right.columns),
                     node.kind,
                 )
@@ -339,8 +339,8 @@ class Builder:
         match node.access:
             case plan.FullScan():
                 return scan(rows, path, whole(path.limits), give)
-            case plan.KeyPoints(keys, null_places):
-                return key_points(rows, path, Compiler().value_rows(keys), len(keys[0]), null_places, give)
+            case plan.KeyPoints(keys, null_ordinals):
+                return key_points(rows, path, Compiler().value_rows(keys), len(keys[0]), null_ordinals, give)
             case plan.KeyRange(prefix, low, high):
                 bounds = [bound.value for bound in (low, high) if bound is not None]
                 limits = key_range(
@@ -403,10 +403,10 @@ class Builder:
             JoinSide(
                 self.query(side),
                 len(side.columns),
-                Compiler(side.columns).join_keys([pair[place] for pair in node.keys]) if node.keys else None,
+                Compiler(side.columns).join_keys([pair[ordinal] for pair in node.keys]) if node.keys else None,
                 short_keys=_has_short_keys(node),
             )
-            for place, side in enumerate((node.left, node.right))
+            for ordinal, side in enumerate((node.left, node.right))
         )
         is_same = _stays_the_same(node)
         self._keeps_rows |= is_same
@@ -431,14 +431,14 @@ class Builder:
                 else:
                     asking = subqueries.any_beaten(operands_of, compare[0].implementation)
         used = outer_columns(node.subquery)
-        places = {column: place for place, column in enumerate(node.input.columns)}
+        ordinals = {column: ordinal for ordinal, column in enumerate(node.input.columns)}
         bindings = subqueries.Bindings(
-            tuple((column.id, places[column]) for column in sorted(used & places.keys(), key=_id)),
-            tuple(column.id for column in sorted(used - places.keys(), key=_id)),
+            tuple((column.id, ordinals[column]) for column in sorted(used & ordinals.keys(), key=_id)),
+            tuple(column.id for column in sorted(used - ordinals.keys(), key=_id)),
             repeatable=_is_repeatable(node.subquery, used),
         )
         source, subquery = self.query(node.input), self.query(node.subquery)
-        return subqueries.applied(source, subquery, asking, bindings, deferred=node.column.deferred)
+        return subqueries.with_subquery(source, subquery, asking, bindings, deferred=node.column.deferred)
 
     def _set_operation(self, node: plan.SetOperation) -> Batches:
         left, right = self.query(node.left), self.query(node.right)

@@ -155,7 +155,7 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
     return run
 
 
-def once_each(source: Batches, key_place: int, *, in_merge: bool = False) -> Batches:
+def once_each(source: Batches, key_ordinal: int, *, in_merge: bool = False) -> Batches:
     """The first row with each key. A row of the table can appear several times if it is joined with others.
 
     In a MERGE, a repeated key raises `CardinalityError`.
@@ -166,8 +166,8 @@ def once_each(source: Batches, key_place: int, *, in_merge: bool = False) -> Bat
         for batch in source(context):
             first: list[Row] = []
             for row in batch:
-                if row[key_place] not in seen:
-                    seen.add(row[key_place])
+                if row[key_ordinal] not in seen:
+                    seen.add(row[key_ordinal])
                     first.append(row)
                 elif in_merge:
                     raise merged_twice()
@@ -184,8 +184,8 @@ def merged_twice() -> CardinalityError:
     )
 
 
-def _key(row_and_key: Row, place: int) -> bytes:
-    key = row_and_key[place]
+def _key(row_and_key: Row, ordinal: int) -> bytes:
+    key = row_and_key[ordinal]
     return key if isinstance(key, bytes) else unreachable("a changed row has its key")
 
 

@@ -24,7 +24,7 @@ from mynode.sql.execution.runtime import (
     ContextFunction,
     picked,
 )
-from mynode.sql.functions.comparison import place_of_label
+from mynode.sql.functions.comparison import ordinal_of_label
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -151,7 +151,7 @@ class Compiler:
         With many small groups, this is faster than `groups`.
         """
         lines = [f"  k = {self._key(keys)}", "  s = find(k)", "  if s is None: s = add(k)"]
-        for place, call in enumerate(calls):
+        for ordinal, call in enumerate(calls):
             if call.aggregate.inline is None or call.distinct or call.order or call.second is not None:
                 return None
             depth = "  "
@@ -164,7 +164,7 @@ class Compiler:
                 if code.nullable:
                     lines.append(f"{depth}if v is not None:")
                     depth += " "
-            lines.append(depth + call.aggregate.inline.format(s=f"s[{place}]", v="v"))
+            lines.append(depth + call.aggregate.inline.format(s=f"s[{ordinal}]", v="v"))
         used = [*keys, *(call.argument for call in calls if call.argument is not None)]
         loop = self._loop("\n".join(lines), used)
         source = "\n".join((f"def f(rows, c, find, add):\n p = c.parameters\n for r in {loop}:", *lines))
@@ -212,7 +212,7 @@ class Compiler:
                 hint="Use an explicit ordering operator or modify the query.",
             )
         if value.type.labels:
-            value = Call(place_of_label(value.type), (value,))
+            value = Call(ordinal_of_label(value.type), (value,))
         code = self._source.value(value)
         given = "v" if code.nullable else f"(v := {code.text})"
         if value.type in OF_ANY_LENGTH:

@@ -101,7 +101,7 @@ class Consequences:
         for reference in self._foreign_keys.incoming.get(table_id, ()):
             before, after = reference.of_parent(old), reference.of_parent(new)
             if before is not None and before != after:
-                new_key = tuple([new[position] for position in reference.parent_columns])
+                new_key = tuple([new[ordinal] for ordinal in reference.parent_columns])
                 self._moved(reference, before, new_key)
 
     def deleted(self, table_id: int, old: Row) -> None:
@@ -190,7 +190,7 @@ class Consequences:
         new_key: Row | None = None
         if action is ReferentialAction.SET_DEFAULT:
             defaults = table.defaults(self._context)
-            new_key = tuple([defaults[position] for position in reference.child_columns])
+            new_key = tuple([defaults[ordinal] for ordinal in reference.child_columns])
         elif action is ReferentialAction.CASCADE:
             values = reference.of_child(row)
             new_key = None if values is None else moves[values]
@@ -198,8 +198,8 @@ class Consequences:
                 parent, child = reference.parent.table.columns, reference.child.table.columns
                 columns = zip(new_key, reference.parent_columns, reference.child_columns, strict=True)
                 new_key = tuple([stored_as(value, parent[old].type, child[new_].type) for value, old, new_ in columns])
-        for place, position in enumerate(reference.child_columns):
-            new[position] = None if new_key is None else new_key[place]
+        for number, ordinal in enumerate(reference.child_columns):
+            new[ordinal] = None if new_key is None else new_key[number]
         return tuple(new)
 
     def _rewrite(self, table: CascadedTable, changes: Sequence[tuple[bytes, Row, Row]]) -> None:

@@ -80,24 +80,24 @@ class _Groups:
         states = self.by_key.get(key)
         if states is None:
             states = self.new(key)
-        for place, step in enumerate(self._steps):
+        for ordinal, step in enumerate(self._steps):
             if step.order:
                 self._hold(rows)
-                states[place] += rows
+                states[ordinal] += rows
                 continue
             values = _EVERY_ROW * len(rows) if step.values is None else step.values(rows, self._context)
             if step.distinct:
-                values = _not_seen(values, self._seen.setdefault((key, place), set()))
+                values = _not_seen(values, self._seen.setdefault((key, ordinal), set()))
             if step.distinct or step.aggregate.keeps_values:
                 self._hold([(value,) for value in values])
-            states[place] = step.aggregate.step(states[place], values)
+            states[ordinal] = step.aggregate.step(states[ordinal], values)
 
     def take_in_order(self, states: list[Any]) -> None:
         """Sort the rows for aggregates with ORDER BY, and process them."""
-        for place, step in enumerate(self._steps):
+        for ordinal, step in enumerate(self._steps):
             if step.order:
-                rows = in_order(states[place], step.order, self._context)
-                states[place] = step.aggregate.initial
+                rows = in_order(states[ordinal], step.order, self._context)
+                states[ordinal] = step.aggregate.initial
                 seen: set[Value] = set()
                 for start in range(0, len(rows), _GROUPED_AT_ONCE):
                     pause_if_due()
@@ -105,7 +105,7 @@ class _Groups:
                     values = _EVERY_ROW * len(portion) if step.values is None else step.values(portion, self._context)
                     if step.distinct:
                         values = _not_seen(values, seen)
-                    states[place] = step.aggregate.step(states[place], values)
+                    states[ordinal] = step.aggregate.step(states[ordinal], values)
 
 
 def grouped(

@@ -45,7 +45,7 @@ class _Expressions:
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         keys = shown_index(table, index).keys
         return [
-            quoted(table.columns[column.position].name) if column.expression is None else key_text(key, pretty=True)
+            quoted(table.columns[column.ordinal].name) if column.expression is None else key_text(key, pretty=True)
             for key, column in zip(keys, index.columns, strict=True)
         ]
 

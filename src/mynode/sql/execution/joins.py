@@ -221,7 +221,7 @@ def lookup_joined(
     """A join that runs its right side for each row of the left side.
 
     Args:
-        bindings: the columns of the left side that the right side uses: their ids and their positions in the row.
+        bindings: the columns of the left side that the right side uses: their ids and their ordinals in the row.
     """
     nulls = (None,) * right_width
 
@@ -229,8 +229,8 @@ def lookup_joined(
         outer = context.outer
 
         def bind(row: Row) -> None:
-            for column_id, place in bindings:
-                outer[column_id] = row[place]
+            for column_id, ordinal in bindings:
+                outer[column_id] = row[ordinal]
 
         for batch in left(context):
             joined: list[Row] = []

@@ -11,7 +11,7 @@ from enum import Enum
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import QueryMemoryError
-from mynode.base.limits import KEPT_ANSWERS_BYTES, MAX_QUERY_BYTES
+from mynode.base.limits import KEPT_DIGESTS_BYTES, MAX_QUERY_BYTES
 from mynode.base.pausing import empty
 from mynode.sql.execution.compiler import KeysFunction, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
@@ -76,7 +76,7 @@ def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table
     table: _Table = {}
     rows: list[Row] = []
     context.held += (table, rows)
-    held_bytes, most_bytes = 0, KEPT_ANSWERS_BYTES if lookup.key_of is None else MAX_QUERY_BYTES
+    held_bytes, most_bytes = 0, KEPT_DIGESTS_BYTES if lookup.key_of is None else MAX_QUERY_BYTES
     for batch in source(context):
         size_bytes = _taken_bytes(batch, context)
         held_bytes += size_bytes or 0

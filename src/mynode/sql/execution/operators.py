@@ -29,14 +29,14 @@ def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
     return live_rows(name, context.settings, context.now, is_operator=is_operator(context))
 
 
-def catalog_rows_with(name: str, place: int, value: Callable[[ExecutionContext], Row]) -> Batches:
-    """The rows of a system table with this value in the column at position `place`."""
+def catalog_rows_with(name: str, ordinal: int, value: Callable[[ExecutionContext], Row]) -> Batches:
+    """The rows of a system table with this value in the column at `ordinal`."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         (wanted,) = value(context)
         if name in LIVE_TABLES:
-            return in_batches([row for row in _live_rows(name, context) if row[place] == wanted])
-        return in_batches(system_rows_with(name, place, wanted, context.objects()))
+            return in_batches([row for row in _live_rows(name, context) if row[ordinal] == wanted])
+        return in_batches(system_rows_with(name, ordinal, wanted, context.objects()))
 
     return run
 
@@ -118,7 +118,7 @@ def limited_with_ties(
                 if left:
                     (last,) = key_of(batch[left - 1 : left], context)
                 keys = key_of(batch[left:], context)
-                kept = left + next((place for place, key in enumerate(keys) if key != last), len(keys))
+                kept = left + next((ordinal for ordinal, key in enumerate(keys) if key != last), len(keys))
                 yield batch[:kept]
                 if kept < len(batch):
                     return

@@ -14,9 +14,9 @@ from mynode.values.sizes import value_bytes
 from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType
 
 
-def long_places(columns: Sequence[PlanColumn]) -> list[int]:
-    """The positions of the columns whose values can be long."""
-    return [place for place, column in with_pauses(enumerate(columns)) if _can_be_long(column.type)]
+def long_ordinals(columns: Sequence[PlanColumn]) -> list[int]:
+    """The ordinals of the columns whose values can be long."""
+    return [ordinal for ordinal, column in with_pauses(enumerate(columns)) if _can_be_long(column.type)]
 
 
 def _can_be_long(type_: SqlType) -> bool:
@@ -29,7 +29,7 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
     It raises `ProgramLimitExceededError` for a row that is too large.
 
     Args:
-        long: the `long_places` of the columns.
+        long: the `long_ordinals` of the columns.
     """
 
     def run(context: ExecutionContext) -> Execution:
@@ -70,19 +70,19 @@ class Returning:
     They are held until the statement is done, because it can still fail.
 
     Args:
-        made: computes the returned rows from the input rows of the statement (see `plan.Insert`).
+        compute: computes the returned rows from the input rows of the statement (see `plan.Insert`).
         columns: the columns of the returned rows.
     """
 
-    __slots__ = ("_long", "_made")
+    __slots__ = ("_compute", "_long")
 
-    def __init__(self, made: PerRow, columns: Sequence[PlanColumn]) -> None:
-        self._made = made
-        self._long = long_places(columns)
+    def __init__(self, compute: PerRow, columns: Sequence[PlanColumn]) -> None:
+        self._compute = compute
+        self._long = long_ordinals(columns)
 
     def of(self, rows: Sequence[Row], context: ExecutionContext) -> list[Row]:
         """The rows to return for these changed rows. Raises `QueryMemoryError`."""
-        returned = self._made(rows, context)
+        returned = self._compute(rows, context)
         context.memory.keep(returned)
         return returned
 
@@ -94,7 +94,7 @@ class Returning:
 
 def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
     """The rows in batches that respect the row limit and, approximately, the byte limit."""
-    size = sum([rows[0][place].__sizeof__() for place in long]) if len(rows) == 1 else _size(rows, long)
+    size = sum([rows[0][ordinal].__sizeof__() for ordinal in long]) if len(rows) == 1 else _size(rows, long)
     if len(rows) == 1 and size > MAX_RESULT_ROW_BYTES:
         raise ProgramLimitExceededError(
             f"a row of the result has about {size:,} bytes, more than {MAX_RESULT_ROW_BYTES:,}",
@@ -107,5 +107,5 @@ def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
 
 
 def _size(rows: list[Row], long: list[int]) -> int:
-    values = [row[place] for place in long for row in rows]
+    values = [row[ordinal] for ordinal in long for row in rows]
     return sum([value_bytes(value) if type(value) is tuple else value.__sizeof__() for value in values])

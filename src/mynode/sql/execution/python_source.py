@@ -118,15 +118,15 @@ class PythonSource:
     """Writes expressions over rows, or over pairs of rows, and compiles functions with them.
 
     Attributes:
-        places: the position of each column in the row, by the column's id.
+        ordinals: the ordinal of each column in the row, by the column's id.
         width: the number of columns.
     """
 
     def __init__(self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = ()) -> None:
-        self.places = {column.id: place for place, column in enumerate(columns)}
+        self.ordinals = {column.id: ordinal for ordinal, column in enumerate(columns)}
         self.width = len(columns)
-        self._names = {column.id: f"r[{place}]" for place, column in enumerate(columns)}
-        self._names.update((column.id, f"o[{place}]") for place, column in enumerate(partners))
+        self._names = {column.id: f"r[{ordinal}]" for ordinal, column in enumerate(columns)}
+        self._names.update((column.id, f"o[{ordinal}]") for ordinal, column in enumerate(partners))
         self._rows = (*(("r",) if columns else ()), *(("o",) if partners else ()))
         self._globals: dict[str, Any] = {
             "out_of_range": out_of_range,
@@ -146,8 +146,8 @@ class PythonSource:
     def is_identity(self, values: Sequence[Expression]) -> bool:
         """Whether the values are exactly the columns of the rows, in their order."""
         columns = [value.column for value in values if isinstance(value, ColumnValue)]
-        places = [self.places[column.id] for column in columns if not column.deferred]
-        return len(values) == self.width and places == list(range(self.width))
+        ordinals = [self.ordinals[column.id] for column in columns if not column.deferred]
+        return len(values) == self.width and ordinals == list(range(self.width))
 
     # --- values -------------------------------------------------------------------------------------------------------
 
@@ -253,11 +253,11 @@ class PythonSource:
             arguments = [self.value(argument).text for argument in call.arguments]
             if call.function.inline is None and arguments:
                 arguments = [self.listed(arguments)]
-            return _Code(self._applied(call, arguments), nullable=True)
-        code = self._strict(call.arguments, lambda arguments: self._applied(call, arguments))
+            return _Code(self._call_text(call, arguments), nullable=True)
+        code = self._strict(call.arguments, lambda arguments: self._call_text(call, arguments))
         return replace(code, nullable=True) if call.function.nullable else code
 
-    def _applied(self, call: Call, arguments: list[str]) -> str:
+    def _call_text(self, call: Call, arguments: list[str]) -> str:
         function = call.function
         if function.inline is not None:
             names = {name: self.temporary() for name in ("t", "u") if f"{{{name}}}" in function.inline}
@@ -349,7 +349,7 @@ class PythonSource:
         if len(branches) <= _LONGEST_CASE:
             return self._nested(branches, otherwise)
         starts = range(0, len(branches), _LONGEST_CASE)
-        calls = [self._outline(self._nested(branches[one : one + _LONGEST_CASE], "no_branch")) for one in starts]
+        calls = [self._outline(self._nested(branches[start : start + _LONGEST_CASE], "no_branch")) for start in starts]
         functions = self.global_name([self._globals[call.partition("(")[0]] for call in calls])
         name = self.temporary()
         found = f"first_branch({functions}, {calls[0].partition('(')[2]}"
@@ -405,12 +405,12 @@ class PythonSource:
 
     def _test_call(self, call: Call, wanted: bool) -> str:
         operands = self._operands(call.arguments)
-        applied = self._applied(call, [operand.name for operand in operands])
+        call_text = self._call_text(call, [operand.name for operand in operands])
         tests = [f"{operand.tested} is not None" for operand in operands if operand.nullable]
         if wanted and call.function.inline == EQUALITY and len(tests) == 1:
-            applied = call.function.inline.format(*(operand.tested for operand in operands))  # None equals no value
-            applied, tests = self._paused(call, applied), []
-        return f"({' and '.join([*tests, applied if wanted else f'not {applied}'])})"
+            call_text = call.function.inline.format(*(operand.tested for operand in operands))  # None equals no value
+            call_text, tests = self._paused(call, call_text), []
+        return f"({' and '.join([*tests, call_text if wanted else f'not {call_text}'])})"
 
     def _test_in_constants(self, expression: InList, wanted: bool) -> str:
         values = {item.value for item in expression.items if isinstance(item, Constant)}
@@ -445,8 +445,8 @@ class PythonSource:
     def function(self, source: str) -> Callable[..., Any]:
         """Compile source that defines a function `f`. Returns the function."""
         self._execute(source)
-        made: Callable[..., Any] = self._globals["f"]
-        return made
+        compiled: Callable[..., Any] = self._globals["f"]
+        return compiled
 
     def _execute(self, source: str) -> None:
         if len(source) > MAX_COMPILED_CHARS:
@@ -471,8 +471,8 @@ def portions(texts: Iterable[str]) -> Iterator[list[str]]:
 
 def _computed(values: Sequence[Expression]) -> ContextFunction:
     source = PythonSource()
-    made: ContextFunction = source.function(f"def f(c):\n p = c.parameters\n return {source.row(values)}")
-    return made
+    compiled: ContextFunction = source.function(f"def f(c):\n p = c.parameters\n return {source.row(values)}")
+    return compiled
 
 
 def _in_parts(expression: And | Or | Coalesce) -> list[Expression]:

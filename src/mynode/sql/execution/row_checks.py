@@ -35,7 +35,7 @@ def row_check(rules: plan.RowRules) -> RowCheck:
 def completed(rules: plan.RowRules) -> RowsFunction:
     """The function that computes the generated columns of rows which begin with the table's columns."""
     expressions = dict(rules.generated)
-    values = [expressions.get(place) or ColumnValue(column) for place, column in enumerate(rules.columns)]
+    values = [expressions.get(ordinal) or ColumnValue(column) for ordinal, column in enumerate(rules.columns)]
     compute, width = Compiler(rules.columns).rows(None, values), len(values)
 
     def complete(rows: Sequence[Row], context: Context) -> list[Row]:
@@ -46,21 +46,21 @@ def completed(rules: plan.RowRules) -> RowsFunction:
 
 def _constraint_check(rules: plan.RowRules) -> RowCheck:
     table = rules.table
-    places = [place for place, column in enumerate(table.columns) if column.not_null]
+    ordinals = [ordinal for ordinal, column in enumerate(table.columns) if column.not_null]
     if not rules.checks:
 
         def check_nulls(rows: Sequence[Row], _: ExecutionContext) -> Sequence[Row]:
             for row in rows:
-                for place in places:
-                    if row[place] is None:
-                        raise _null_found(table, row, place)
+                for ordinal in ordinals:
+                    if row[ordinal] is None:
+                        raise _null_found(table, row, ordinal)
             return rows
 
         return check_nulls
-    return _with_conditions(rules, places)
+    return _with_conditions(rules, ordinals)
 
 
-def _with_conditions(rules: plan.RowRules, places: Sequence[int]) -> RowCheck:
+def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
     table = rules.table
     are_false = [IsTruth(check.condition, False) for check in rules.checks]
     failing = Compiler(rules.columns).rows(are_false[0] if len(are_false) == 1 else Or(tuple(are_false)), None)
@@ -71,9 +71,9 @@ def _with_conditions(rules: plan.RowRules, places: Sequence[int]) -> RowCheck:
 
     def check(rows: Sequence[Row], context: ExecutionContext) -> Sequence[Row]:
         for row in rows:
-            for place in places:
-                if row[place] is None:
-                    raise _null_found(table, row, place)
+            for ordinal in ordinals:
+                if row[ordinal] is None:
+                    raise _null_found(table, row, ordinal)
         failed = failing(rows, context)
         if failed:
             first = failed[0]
@@ -93,8 +93,8 @@ def failing_row(table: Table, row: Row) -> str:
     return f"Failing row contains ({', '.join(map(_shown, row[: len(table.columns)]))})."
 
 
-def _null_found(table: Table, row: Row, place: int) -> NotNullViolationError:
-    column = table.columns[place].name
+def _null_found(table: Table, row: Row, ordinal: int) -> NotNullViolationError:
+    column = table.columns[ordinal].name
     return NotNullViolationError(
         f'null value in column "{column}" of relation "{table.name}" violates not-null constraint',
         detail=failing_row(table, row),

@@ -88,8 +88,8 @@ def picked(values: Sequence[Expression]) -> ContextFunction | None:
     if not numbers:
         return lambda _: constants
     highest = max(numbers)
-    places = iter(range(highest, highest + len(constants)))
-    pick = itemgetter(*(value.number - 1 if isinstance(value, ParameterValue) else next(places) for value in values))
+    ordinals = iter(range(highest, highest + len(constants)))
+    pick = itemgetter(*(value.number - 1 if isinstance(value, ParameterValue) else next(ordinals) for value in values))
     return lambda context: pick(context.parameters[:highest] + constants)
 
 

@@ -114,15 +114,15 @@ def key_points(
     path: AccessPath,
     keys: Keys,
     width: int,
-    null_places: Sequence[int],
+    null_ordinals: Sequence[int],
     give: Given,
 ) -> Batches:
     """The rows with one of these combinations of values in the path's first `width` columns, in the order of the path.
 
-    A key with a NULL finds no rows, except for a NULL in one of the `null_places`, which finds rows with NULL.
+    A key with a NULL finds no rows, except for a NULL in one of the `null_ordinals`, which finds rows with NULL.
     """
-    wanted = _wanted(rows, path, keys, width, null_places, give)
-    if path.is_unique and width == len(path.columns) and not null_places:
+    wanted = _wanted(rows, path, keys, width, null_ordinals, give)
+    if path.is_unique and width == len(path.columns) and not null_ordinals:
         return _single_rows(_finder(rows, path, give), wanted)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
@@ -139,14 +139,14 @@ def row_at(rows: TableRows, path: AccessPath, key: Keys, give: Given) -> RowsOf:
 
 
 def _wanted(
-    rows: TableRows, path: AccessPath, keys: Keys, width: int, null_places: Sequence[int], give: Given
+    rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int], give: Given
 ) -> Callable[[ExecutionContext], list[bytes]]:
     encode = rows.encode_key if path.is_primary else path.encoder()
-    compared = [place for place in range(width) if place not in null_places]
+    compared = [ordinal for ordinal in range(width) if ordinal not in null_ordinals]
 
     def wanted(context: ExecutionContext) -> list[bytes]:
-        if null_places:
-            found = [encode(key) for key in keys(context) if None not in [key[place] for place in compared]]
+        if null_ordinals:
+            found = [encode(key) for key in keys(context) if None not in [key[ordinal] for ordinal in compared]]
         else:
             found = [encode(key) for key in keys(context) if None not in key]
         return found if len(found) <= 1 else sorted(set(found), reverse=give.reverse)

@@ -193,7 +193,7 @@ def change_types(node: plan.ChangeTypes) -> Execute:
         transaction = context.transaction
         read_catalog(transaction)
         for schema in node.schemas:
-            types = tuple(one if one.oid else _with_oids(transaction, one) for one in schema.types)
+            types = tuple(type_ if type_.oid else _with_oids(transaction, type_) for type_ in schema.types)
             if node.tag.startswith("CREATE"):
                 types = (*types[:-1], replace(types[-1], owner=current_role(context.catalog()).id))
             put_schema(transaction, replace(schema, types=types))

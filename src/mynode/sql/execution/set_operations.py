@@ -33,14 +33,14 @@ def matched(left: Batches, right: Batches, left_key: RowsFunction, right_key: Ro
                     hold([key for key in with_pauses(keys) if key not in partners])
                     partners.update(with_pauses(keys))
                 for batch in left(context):
-                    made: list[Row] = []
+                    output: list[Row] = []
                     for key, row in with_pauses(zip(left_key(batch, context), batch, strict=True)):
                         has_partner = partners[key] > 0 if key in partners else False
                         if has_partner:
                             partners[key] -= 1
                         if has_partner is keep:
-                            made.append(row)
-                    yield made
+                            output.append(row)
+                    yield output
             finally:
                 empty(partners)
 

@@ -43,17 +43,17 @@ def shared(source: Batches, key: int, outer: Sequence[int]) -> Batches:
             known = context.kept[token] = _Run(values, source(context))
             if not outer:
                 context.held.append(known.rows)
-        place = 0
+        rows_read = 0
         while True:
             pause_if_due()
-            if place == len(known.rows):
+            if rows_read == len(known.rows):
                 batch = next(known.batches, None)
                 if batch is None:
                     return
                 known.held_bytes += context.memory.keep(batch)
                 known.rows += batch
-            portion = known.rows[place : place + ROWS_PER_BATCH]
-            place += len(portion)
+            portion = known.rows[rows_read : rows_read + ROWS_PER_BATCH]
+            rows_read += len(portion)
             yield portion
 
     return run

@@ -92,10 +92,10 @@ def _wanted(limit_and_offset: Row) -> int | None:
     return sum(numbers)
 
 
-def _not_after(last: list[Row], rows: list[Row], one: SortPass, context: ExecutionContext) -> list[Row]:
+def _not_after(last: list[Row], rows: list[Row], sort_pass: SortPass, context: ExecutionContext) -> list[Row]:
     """The rows that do not come after the last wanted one, as far as this pass can tell."""
-    (limit,), keys = one.keys_of(last, context), one.keys_of(rows, context)
-    if one.descending:
+    (limit,), keys = sort_pass.keys_of(last, context), sort_pass.keys_of(rows, context)
+    if sort_pass.descending:
         return [row for key, row in zip(keys, rows, strict=True) if not key < limit]
     return [row for key, row in zip(keys, rows, strict=True) if not limit < key]
 
@@ -115,10 +115,10 @@ def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionConte
             yield piece
         elif len(piece) <= _RUN_ROWS:
             order = list(range(len(piece)))
-            for one in needed:
+            for sort_pass in needed:
                 pause_if_due()
-                order.sort(key=one.keys_of(piece, context).__getitem__, reverse=one.descending)
-            yield [piece[place] for place in order]
+                order.sort(key=sort_pass.keys_of(piece, context).__getitem__, reverse=sort_pass.descending)
+            yield [piece[ordinal] for ordinal in order]
         else:
             parts = _distributed(piece, needed[-1].keys_of, context)
             found = [(part, needed[:-1] if number % 2 else needed) for number, part in enumerate(parts) if part]
@@ -135,9 +135,9 @@ def _distributed(rows: list[Row], keys_of: KeysFunction, context: ExecutionConte
         pause_if_due()
         run = rows[start : start + _RUN_ROWS]
         for key, row in zip(keys_of(run, context), run, strict=True):
-            place = bisect_right(limits, key)
-            if place == 0 or limits[place - 1] < key:
-                above[place].append(row)
+            ordinal = bisect_right(limits, key)
+            if ordinal == 0 or limits[ordinal - 1] < key:
+                above[ordinal].append(row)
             else:
-                equal[place - 1].append(row)
+                equal[ordinal - 1].append(row)
     return parts

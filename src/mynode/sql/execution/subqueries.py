@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import reduce
 from typing import Any, Final, TypeAlias
 
-from mynode.base.limits import KEPT_ANSWERS, KEPT_ANSWERS_BYTES
+from mynode.base.limits import KEPT_DIGESTS, KEPT_DIGESTS_BYTES
 from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import CardinalityError, SqlError
 from mynode.sql.execution.compiler import RowsFunction
@@ -27,7 +27,7 @@ Conclude: TypeAlias = Callable[[Any, Row], Any]
 """Computes the result from the digest of a sub-query's rows and the operands."""
 
 
-Places: TypeAlias = tuple[int, ...]
+Ordinals: TypeAlias = tuple[int, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,10 +115,10 @@ class _KnownRows:
     __slots__ = ("_by_nulls", "_cut")
 
     def __init__(self, rows: list[Row]) -> None:
-        self._by_nulls: defaultdict[Places, set[Row]] = defaultdict(set)
+        self._by_nulls: defaultdict[Ordinals, set[Row]] = defaultdict(set)
         for row in with_pauses(rows):
             self._by_nulls[_nulls(row)].add(tuple(map(canonical, row)))
-        self._cut: dict[tuple[Places, Places], set[Row]] = {}
+        self._cut: dict[tuple[Ordinals, Ordinals], set[Row]] = {}
 
     def has(self, row: Row) -> bool | None:
         nulls = _nulls(row)
@@ -127,17 +127,17 @@ class _KnownRows:
         perhaps = (theirs for theirs in self._by_nulls if nulls or theirs)
         return None if any(self._may_have(row, nulls, theirs) for theirs in perhaps) else False
 
-    def _may_have(self, row: Row, nulls: Places, theirs: Places) -> bool:
-        compared = [place for place in range(len(row)) if place not in nulls and place not in theirs]
+    def _may_have(self, row: Row, nulls: Ordinals, theirs: Ordinals) -> bool:
+        compared = [ordinal for ordinal in range(len(row)) if ordinal not in nulls and ordinal not in theirs]
         if (nulls, theirs) not in self._cut:
             rows = with_pauses(self._by_nulls[theirs])
-            self._cut[nulls, theirs] = {tuple([row[place] for place in compared]) for row in rows}
-        return tuple([row[place] for place in compared]) in self._cut[nulls, theirs]
+            self._cut[nulls, theirs] = {tuple([row[ordinal] for ordinal in compared]) for row in rows}
+        return tuple([row[ordinal] for ordinal in compared]) in self._cut[nulls, theirs]
 
 
-def _nulls(row: Row) -> Places:
-    """The positions of the NULLs in a row."""
-    return tuple([place for place, value in enumerate(row) if value is None]) if None in row else ()
+def _nulls(row: Row) -> Ordinals:
+    """The ordinals of the NULLs in a row."""
+    return tuple([ordinal for ordinal, value in enumerate(row) if value is None]) if None in row else ()
 
 
 def any_beaten(operand: RowsFunction, compare: Implementation) -> Asking:
@@ -182,7 +182,7 @@ class Bindings:
     """The outer values that a sub-query uses.
 
     Attributes:
-        from_row: the columns of the row for which it runs: their ids and their positions in the row.
+        from_row: the columns of the row for which it runs: their ids and their ordinals in the row.
         from_outside: the ids of columns of queries farther out.
         repeatable: whether the result can be reused for rows with equal values.
     """
@@ -205,7 +205,7 @@ class _Digests:
         return self._by_key.get(key, _MISSING)
 
     def put(self, key: Row, digest: object, rows: Sequence[Row], context: ExecutionContext) -> None:
-        if len(self._by_key) >= KEPT_ANSWERS or self._held_bytes > KEPT_ANSWERS_BYTES:
+        if len(self._by_key) >= KEPT_DIGESTS or self._held_bytes > KEPT_DIGESTS_BYTES:
             self._by_key.clear()
             context.memory.release(self._held_bytes)
             self._held_bytes = 0
@@ -216,7 +216,7 @@ class _Digests:
 _MISSING: Final = object()
 
 
-def applied(source: Batches, subquery: Batches, asking: Asking, bindings: Bindings, *, deferred: bool) -> Batches:
+def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: Bindings, *, deferred: bool) -> Batches:
     """The rows of the source with the result of the sub-query as an additional last value.
 
     With `deferred`, an error of the sub-query becomes the value, and is raised only if the value is used.
@@ -226,7 +226,7 @@ def applied(source: Batches, subquery: Batches, asking: Asking, bindings: Bindin
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         digests = context.kept.setdefault(token, _Digests())
         for batch in source(context):
-            made: list[Row] = []
+            output: list[Row] = []
             for row in batch:
                 try:
                     operands = () if asking.operands is None else asking.operands([row], context)[0]
@@ -243,8 +243,8 @@ def applied(source: Batches, subquery: Batches, asking: Asking, bindings: Bindin
                     if not deferred:
                         raise
                     result = Deferred(error)
-                made.append((*row, result))
-            yield made
+                output.append((*row, result))
+            yield output
 
     return run
 
@@ -252,9 +252,9 @@ def applied(source: Batches, subquery: Batches, asking: Asking, bindings: Bindin
 def _bind(row: Row, bindings: Bindings, context: ExecutionContext) -> Row:
     """Set the outer values for the sub-query. Returns all outer values that it uses."""
     outer = context.outer
-    for column_id, place in bindings.from_row:
-        outer[column_id] = row[place]
-    return (*[row[place] for _, place in bindings.from_row], *[outer[column] for column in bindings.from_outside])
+    for column_id, ordinal in bindings.from_row:
+        outer[column_id] = row[ordinal]
+    return (*[row[ordinal] for _, ordinal in bindings.from_row], *[outer[column] for column in bindings.from_outside])
 
 
 def _found(subquery: Batches, most: int | None, context: ExecutionContext) -> list[Row]:
@@ -274,14 +274,14 @@ def found_for_each(query: Batches, columns: Sequence[PlanColumn]) -> PerRow:
 
     The columns of the changed row are outer values. The query sees the tables as they were before the statement.
     """
-    places = [(column.id, place) for place, column in enumerate(columns)]
+    ordinals = [(column.id, ordinal) for ordinal, column in enumerate(columns)]
 
     def run(rows: Sequence[Row], context: ExecutionContext) -> list[Row]:
         earlier = context.before_statement()
         found: list[Row] = []
         for row in rows:
-            for column_id, place in places:
-                context.outer[column_id] = row[place]
+            for column_id, ordinal in ordinals:
+                context.outer[column_id] = row[ordinal]
             for batch in query(earlier):
                 found += batch
         return found

@@ -238,7 +238,7 @@ class _Queue:
         aggregate, merge = self._aggregate, self._aggregate.merge
         state: Any = aggregate.initial
         self._older, self._newer, self._middle = [], aggregate.initial, self._stop
-        for place in with_pauses(range(self._stop - 1, self._start - 1, -1)):
-            if merge is not None and self._cells[place] is not None:
-                state = merge(aggregate.step(aggregate.initial, (self._cells[place],)), state)
+        for ordinal in with_pauses(range(self._stop - 1, self._start - 1, -1)):
+            if merge is not None and self._cells[ordinal] is not None:
+                state = merge(aggregate.step(aggregate.initial, (self._cells[ordinal],)), state)
             self._older.append(state)

@@ -84,21 +84,21 @@ def _settle(context: ExecutionContext) -> None:
         settle()
 
 
-def as_before(source: Batches, key_place: int | None, *, in_merge: bool) -> Batches:
+def as_before(source: Batches, key_ordinal: int | None, *, in_merge: bool) -> Batches:
     """The rows of the source as they were before the whole statement.
 
     Args:
-        key_place: the position of the key of the row to change, if there is one. A statement changes each row only
+        key_ordinal: the ordinal of the key of the row to change, if there is one. A statement changes each row only
             once, as in PostgreSQL: rows that another change has written are left out, or raise an error in a MERGE.
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         before = context.before or unreachable("the state before the statement is known")
         for batch in source(context.before_statement()):
-            if key_place is None:
+            if key_ordinal is None:
                 yield batch
                 continue
-            unchanged = [row for row in batch if _is_unchanged(row[key_place], context.transaction, before)]
+            unchanged = [row for row in batch if _is_unchanged(row[key_ordinal], context.transaction, before)]
             if in_merge and len(unchanged) < len(batch):
                 raise merged_twice()
             yield unchanged

@@ -127,9 +127,9 @@ class _Joined:
     """Texts or bytes, with the separators between them, that are joined at the end.
 
     Attributes:
-        parts: the newest ones.
-        pieces: older ones, of which several thousand are already joined to each piece.
-        size: the length of all together.
+        parts: the newest parts.
+        pieces: older parts, already joined in runs of several thousand.
+        size: the total length.
     """
 
     __slots__ = ("parts", "pieces", "size")
@@ -141,7 +141,7 @@ class _Joined:
 
 
 def _join(joined: _Joined | None, pairs: Sequence[tuple[str, str] | tuple[bytes, bytes]]) -> _Joined | None:
-    """Each pair is a part and the separator before it, which the first part does not have."""
+    """Each pair is a part and the separator before it. The first part's separator is ignored."""
     if not pairs:
         return joined
     state = joined or _Joined()
@@ -185,7 +185,7 @@ _greatest: Final = partial(max, key=order_key)
 
 @lru_cache(1_024)
 def extreme_of_enum(name: str, type_: SqlType) -> Aggregate:
-    """`min` or `max` for an enumerated type. The order is that of the labels."""
+    """`min` or `max` for an enumerated type. Labels sort in their declared order."""
     step = partial(_best, choose=partial(min if name == "min" else max, key=type_.labels.index))
     return Aggregate(name, type_, type_, None, step, _same, nullable=True, merge=_merging(step))
 

@@ -126,7 +126,7 @@ def _checked_source(source: str, type_: SqlType) -> str:
 
 
 _UNSIGNED: Final = "({{t}} {} {{u}} if (({{t}} := {{0}}) >= 0) & (({{u}} := {{1}}) > 0) else {{f}}({{t}}, {{u}}))"
-"""Source for integers without a sign, with which Python divides as SQL does. `&` always computes both operands."""
+"""Source with a fast path for non-negative integers, which Python divides as SQL does. `&` evaluates both operands."""
 
 
 def _of(name: str, types: tuple[SqlType, ...], result: SqlType, run: Implementation, inline: str | None) -> Function:

@@ -1,6 +1,6 @@
-"""Operators and functions for arrays. Most of them exist once for each type of elements.
+"""Operators and functions for arrays. Most of them exist once for each element type.
 
-Those that do not use the elements exist once, for `ANY_ARRAY`. Subscripts begin at 1 (`values.arrays`).
+Functions that do not look at the elements exist once, for `ANY_ARRAY`. Subscripts begin at 1 (`values.arrays`).
 """
 
 from __future__ import annotations
@@ -119,10 +119,10 @@ def element_at(array: Array, *subscripts: int) -> Value:
     for subscript in subscripts:
         if not isinstance(part, tuple):
             return None
-        place = subscript - first_number(part)
-        if not 0 <= place < len(part):
+        ordinal = subscript - first_number(part)
+        if not 0 <= ordinal < len(part):
             return None
-        part = part[place]
+        part = part[ordinal]
     return None if isinstance(part, tuple) else part
 
 
@@ -132,7 +132,7 @@ def with_element(array: Array | None, value: Value, subscript: int | None) -> Ar
     if subscript is None:
         raise NullValueNotAllowedError("array subscript in assignment must not be null")
     if subscript < 1 or (subscript > 1 and not array):
-        raise FeatureNotSupportedError("arrays begin with the element 1")
+        raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
     if subscript > MAX_ELEMENTS:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     old = array or ()
@@ -174,9 +174,9 @@ def position(array: Array | None, value: Value, start: int | None = 1) -> int | 
     if start is None:
         raise InvalidParameterValueError("initial position must not be null")
     first, key = first_number(array), order_key(value)
-    for place in with_pauses(range(max(start - first, 0), len(array))):
-        if order_key(array[place]) == key:
-            return place + first
+    for ordinal in with_pauses(range(max(start - first, 0), len(array))):
+        if order_key(array[ordinal]) == key:
+            return ordinal + first
     return None
 
 
@@ -185,7 +185,7 @@ def positions(array: Array | None, value: Value) -> Array | None:
         return None
     _check_one_dimension(array)
     key = order_key(value)
-    return tuple([place for place, element in enumerate(array, first_number(array)) if order_key(element) == key])
+    return tuple([ordinal for ordinal, element in enumerate(array, first_number(array)) if order_key(element) == key])
 
 
 def trimmed(array: Array, count: int) -> Array:
@@ -267,7 +267,7 @@ def numbered(array: Array) -> Iterator[tuple[Value, int]]:
     return ((value, number) for number, value in enumerate(elements(array), 1))
 
 
-# --- all of them -----------------------------------------------------------------------------------------------------
+# --- declarations ----------------------------------------------------------------------------------------------------
 
 
 def _comparisons(type_: SqlType) -> Iterator[Function]:

@@ -12,45 +12,45 @@ from mynode.sql.functions.function import Function
 from mynode.values.types import BIGINT, BYTEA, INTEGER, INTEGERS, SqlType
 
 
-def shift_left(value: int, places: int, width: int = 64) -> int:
-    """Shift by `places` modulo `width`, as processors do, and so PostgreSQL. A SMALLINT is shifted with 32 bits."""
+def shift_left(value: int, count: int, width: int = 64) -> int:
+    """Shift by `count` modulo `width`, as processors and PostgreSQL do. A SMALLINT is shifted as 32 bits."""
     sign = 1 << (width - 1)
-    moved = (value << (places % max(width, 32))) & ((sign << 1) - 1)
+    moved = (value << (count % max(width, 32))) & ((sign << 1) - 1)
     return moved - (sign << 1) if moved & sign else moved
 
 
-def shift_right(value: int, places: int, width: int = 64) -> int:
+def shift_right(value: int, count: int, width: int = 64) -> int:
     """Shift right. The new bits are copies of the sign."""
-    return value >> (places % max(width, 32))
+    return value >> (count % max(width, 32))
 
 
-def get_byte(value: bytes, place: int) -> int:
-    return value[_checked(place, len(value))]
+def get_byte(value: bytes, offset: int) -> int:
+    return value[_checked(offset, len(value))]
 
 
-def set_byte(value: bytes, place: int, byte: int) -> bytes:
-    start = _checked(place, len(value))
+def set_byte(value: bytes, offset: int, byte: int) -> bytes:
+    start = _checked(offset, len(value))
     return value[:start] + bytes((byte & 0xFF,)) + value[start + 1 :]
 
 
-def get_bit(value: bytes, place: int) -> int:
+def get_bit(value: bytes, offset: int) -> int:
     """The bit with this number. Bit 0 is the least significant one of the first byte."""
-    _checked(place, 8 * len(value))
-    return value[place // 8] >> place % 8 & 1
+    _checked(offset, 8 * len(value))
+    return value[offset // 8] >> offset % 8 & 1
 
 
-def set_bit(value: bytes, place: int, bit: int) -> bytes:
-    _checked(place, 8 * len(value))
+def set_bit(value: bytes, offset: int, bit: int) -> bytes:
+    _checked(offset, 8 * len(value))
     if bit not in (0, 1):
         raise InvalidParameterValueError("new bit must be 0 or 1")
-    byte = value[place // 8] & ~(1 << place % 8) | bit << place % 8
-    return set_byte(value, place // 8, byte)
+    byte = value[offset // 8] & ~(1 << offset % 8) | bit << offset % 8
+    return set_byte(value, offset // 8, byte)
 
 
-def _checked(place: int, length: int) -> int:
-    if not 0 <= place < length:
-        raise ArraySubscriptError(f"index {place} out of valid range, 0..{length - 1}")
-    return place
+def _checked(offset: int, length: int) -> int:
+    if not 0 <= offset < length:
+        raise ArraySubscriptError(f"index {offset} out of valid range, 0..{length - 1}")
+    return offset
 
 
 def _of_integers(type_: SqlType) -> Iterator[Function]:

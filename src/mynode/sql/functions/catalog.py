@@ -59,7 +59,7 @@ class CatalogFacts(Protocol):
         """The query of a view."""
 
     def function(self, oid: int) -> tuple[str, str] | None:
-        """The types of its arguments, separated by commas, and that of its result."""
+        """A function's argument types, separated by commas, and its result type."""
 
     def sequence_of(self, table: str, column: str) -> str | None:
         """The name of the sequence that a column owns. Raises `UndefinedTableError` or `UndefinedColumnError`."""
@@ -132,7 +132,7 @@ _SEQUENCE: Final = re.compile(r"^nextval\('([^'.]+)'::regclass\)$")
 
 
 def for_showing(text: str, path: SearchPath | None = None) -> str:
-    """Stored text without the schemas on the search path in casts: `'ok'::public.mood` becomes `'ok'::mood`."""
+    """Stored text with cast types unqualified if they are on the search path: `'ok'::public.mood` is `'ok'::mood`."""
     visible = search_path() if path is None else path
     if len(text) > PORTION:
         return text
@@ -140,7 +140,7 @@ def for_showing(text: str, path: SearchPath | None = None) -> str:
 
 
 def _expression(text: str, *_: int) -> str:
-    """The catalog has the text for a search path with `public`. Without it, as in pg_dump, names need their schema."""
+    """Stored text assumes that `public` is on the search path. If it is not, as in pg_dump, names need their schema."""
     text = for_showing(text)
     return text if PUBLIC in search_path() else _SEQUENCE.sub(rf"nextval('{PUBLIC}.\1'::regclass)", text)
 
@@ -160,7 +160,7 @@ def _view(context: CatalogContext, view: int | str, _: bool | int = False) -> st
 
 
 def relation_named(context: CatalogContext, name: str) -> int:
-    """Its oid. Raises `UndefinedTableError`."""
+    """The oid of the named relation. Raises `UndefinedTableError`."""
     oid = context.facts().relation_oid(name)
     if oid is None:
         raise UndefinedTableError(f'relation "{name}" does not exist')
@@ -203,7 +203,7 @@ _DEFAULT_ACCESS: Final = {
     "T": ("U", "U"),
     "n": ("UC", ""),
 }
-"""What the owner of a new object may do, and what everybody may, by the letter of its kind."""
+"""The default privileges of the owner and of PUBLIC, by the letter for the kind of object."""
 
 
 def _default_access(context: CatalogContext, kind: str, owner: int) -> Array:
@@ -250,7 +250,7 @@ def _role_name(context: CatalogContext, oid: int) -> str:
 def _size_pretty(size: int | Decimal) -> str:
     """A size in the largest unit that gives at least 10, rounded: `10 kB` for 10,240 bytes, `10239 bytes` below.
 
-    As in PostgreSQL, the number is computed with one more bit, which decides about rounding.
+    As in PostgreSQL, the number is computed with one more bit, which decides the rounding.
     """
     if isinstance(size, Decimal) and not size.is_finite():
         return f"{size} bytes"

@@ -50,21 +50,21 @@ _OF_ENUMS: Final = {"<": "enum_lt", "<=": "enum_le", ">": "enum_gt", ">=": "enum
 
 
 def comparisons_of_enum(symbol: str, type_: SqlType) -> list[Function]:
-    """The comparison with this symbol, if it is one. The order is that of the labels, which no index has."""
+    """The comparison with this symbol, if there is one. It uses the declared label order, which no index follows."""
     if symbol not in _PYTHON_OPERATORS:
         return []
     source, compare = _PYTHON_OPERATORS[symbol]
     if symbol not in _OF_ENUMS:
         return [Function(symbol, (type_, type_), BOOLEAN, compare, f"({{0}} {source} {{1}})", is_operator=True)]
-    place = place_of_label(type_).implementation
-    return [Function(_OF_ENUMS[symbol], (type_, type_), BOOLEAN, lambda a, b: compare(place(a), place(b)))]
+    ordinal_of = ordinal_of_label(type_).implementation
+    return [Function(_OF_ENUMS[symbol], (type_, type_), BOOLEAN, lambda a, b: compare(ordinal_of(a), ordinal_of(b)))]
 
 
 @lru_cache(1_024)
-def place_of_label(type_: SqlType) -> Function:
-    """The function by whose result the values of an enumerated type are sorted."""
-    places = {label: place for place, label in enumerate(type_.labels)}
-    return Function("enum_place", (type_,), INTEGER, places.__getitem__)
+def ordinal_of_label(type_: SqlType) -> Function:
+    """The function that returns the sort key of an enumerated value."""
+    ordinals = {label: ordinal for ordinal, label in enumerate(type_.labels)}
+    return Function("enum_place", (type_,), INTEGER, ordinals.__getitem__)
 
 
 COMPARISONS: Final = (

@@ -48,7 +48,7 @@ def cast_function(cast: Cast) -> Function:
 
 
 def _objects_reader(cast: Cast) -> Implementation:
-    """The cast of a text or an array to an array of things in the catalog."""
+    """The cast of a text or an array to an array of catalog objects."""
     target = cast.target.element or TEXT
     read = object_reader(target, cast.source.element or TEXT)
     if cast.source in TEXTS:

@@ -30,9 +30,9 @@ from mynode.values.types import DATE, INTERVAL, TIMESTAMP, TIMESTAMPTZ
 
 
 def plus(value: datetime, interval: Interval) -> datetime:
-    """The time after an interval: first its months, then its days, then the rest.
+    """Add an interval: first its months, then its days, then the rest.
 
-    If a month has no such day, the result is its last day. For a time with a time zone, months and days are those in
+    If a month has no such day, the result is its last day. For a time with a time zone, months and days are counted in
     the session's zone, so that a day can have 23 or 25 hours. Raises `DatetimeOverflowError`.
     """
     months, days, microseconds = interval.parts
@@ -44,12 +44,12 @@ def plus(value: datetime, interval: Interval) -> datetime:
 
 
 def _on_calendar(value: datetime, move: Callable[[datetime], datetime]) -> datetime:
-    """Move a time. One with a time zone is moved by the calendar and clock of the session's zone."""
+    """Move a time. A time with a time zone is moved by the calendar and clock of the session's zone."""
     return move(value) if value.tzinfo is None else to_moment(move(to_local(value)))
 
 
 def minus(value: datetime, interval: Interval) -> datetime:
-    """The time before an interval. Raises `DatetimeOverflowError`."""
+    """Subtract an interval. Raises `DatetimeOverflowError`."""
     return plus(value, negate(interval))
 
 
@@ -68,7 +68,7 @@ def difference(left: datetime, right: datetime) -> Interval:
 def age(left: datetime, right: datetime) -> Interval:
     """`left - right` in years, months, days and a time.
 
-    If the later time has the smaller day of the month, the month of the earlier time counts with all its days.
+    If the later time has the smaller day of the month, days are borrowed from the earlier time's month.
     """
     if left.tzinfo is not None:
         left, right = to_local(left), to_local(right)

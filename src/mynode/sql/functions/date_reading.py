@@ -97,26 +97,26 @@ class _Reader:
         fields: the value of each field that was read. As in PostgreSQL, 0 is the same as a missing field.
     """
 
-    __slots__ = ("_fixed", "_place", "_skipped", "_text", "fields")
+    __slots__ = ("_cursor", "_fixed", "_skipped", "_text", "fields")
 
     def __init__(self, text: str) -> None:
         self._text = text
-        self._place = 0
+        self._cursor = 0
         self._fixed = False
         """After FX, each character of the template skips exactly one character of the text."""
         self._skipped = 0
-        """Skipped spaces and separators that the template does not have. Its later characters are matched with them."""
+        """The number of extra spaces and separators skipped. Later template characters are matched against them."""
         self.fields: Counter[str] = Counter()
 
     @property
     def at_end(self) -> bool:
         """Whether the whole text was read."""
-        return self._place >= len(self._text)
+        return self._cursor >= len(self._text)
 
     def read(self, items: Sequence[Item]) -> int:
         """Reads the fields. Returns the number of items that were read before the end of the text."""
         for number, item in enumerate(items):
-            if self._place >= len(self._text):
+            if self._cursor >= len(self._text):
                 return number
             if not self._fixed and item.pattern != "FX" and (item.pattern or number == 0):
                 self._skip_spaces()
@@ -130,22 +130,22 @@ class _Reader:
         return len(items)
 
     def _skip_spaces(self) -> None:
-        while self._text[self._place : self._place + 1] in _SPACES:
-            self._place += 1
+        while self._text[self._cursor : self._cursor + 1] in _SPACES:
+            self._cursor += 1
             self._skipped += 1
 
     def _pass_character(self, item: Item) -> None:
         if self._fixed:
-            self._place += 1
+            self._cursor += 1
         elif not item.quoted and item.text in _SEPARATORS:
-            if self._text[self._place : self._place + 1] in _SEPARATORS:
-                self._place += 1
+            if self._text[self._cursor : self._cursor + 1] in _SEPARATORS:
+                self._cursor += 1
             else:
                 self._skipped -= 1
         elif self._skipped > 0:
             self._skipped -= 1
         else:
-            self._place += 1
+            self._cursor += 1
 
     def _read_pattern(self, item: Item, ends: bool) -> None:
         pattern = item.pattern
@@ -182,14 +182,14 @@ class _Reader:
 
     def _read_word(self, item: Item) -> None:
         field, words = _WORDS[item.pattern]
-        written = self._text[self._place : self._place + _LONGEST_WORD]
+        written = self._text[self._cursor : self._cursor + _LONGEST_WORD]
         found = max((word for word in words if word and written.lower().startswith(word)), key=len, default=None)
         if found is None:
             raise InvalidDatetimeError(
                 f'invalid value "{written.split(" ")[0]}" for "{item.text}"',
                 detail="The given value did not match any of the allowed values for this field.",
             )
-        self._place += len(found)
+        self._cursor += len(found)
         self._put(field, words.index(found), item)
         if field == "weekday":
             self.fields[field] += 1
@@ -197,29 +197,29 @@ class _Reader:
             self.fields["12 hours"] = 1
 
     def _read_year_with_comma(self, item: Item) -> None:
-        found = _YEAR_WITH_COMMA.match(self._text, self._place)
+        found = _YEAR_WITH_COMMA.match(self._text, self._cursor)
         if found is None:
             raise InvalidDatetimeError('invalid input string for "Y,YYY"')
-        self._place = found.end()
+        self._cursor = found.end()
         self._put("year", int(found[1]) * 1000 + int(found[2]), item)
         self.fields["digits of year"] = 4
         self._pass_ordinal(item)
 
     def _read_sign(self) -> None:
         """Read the sign of a time zone. A minus may already have been skipped as a separator."""
-        sign = self._text[self._place]
+        sign = self._text[self._cursor]
         if sign in "+- ":
-            self._place += 1
+            self._cursor += 1
         elif self._skipped > 0:
-            sign = self._text[self._place - 1]
+            sign = self._text[self._cursor - 1]
         self.fields["zone sign"] = -1 if sign == "-" else 1
 
     def _read_number(self, item: Item, ends: bool) -> None:
         pattern = item.pattern
         field, width = _NUMBERS[pattern]
-        start = self._place
+        start = self._cursor
         value = self._integer(item, width, ends)
-        length = self._place - start
+        length = self._cursor - start
         if field != "quarter":  # as in PostgreSQL, the quarter is ignored
             self._put(field, value, item)
         if field in ("millisecond", "microsecond"):
@@ -241,13 +241,13 @@ class _Reader:
 
     def _integer(self, item: Item, width: int, ends: bool) -> int:
         """Read all digits if another character ends the number; otherwise exactly `width` digits."""
-        start = self._place
-        while self._text[self._place : self._place + 1] in _SPACES:
-            self._place += 1
-        written = self._text[self._place : self._place + width]
+        start = self._cursor
+        while self._text[self._cursor : self._cursor + 1] in _SPACES:
+            self._cursor += 1
+        written = self._text[self._cursor : self._cursor + width]
         if item.prefix == "FM" or ends:
             found = _INTEGER.match(self._text, start, start + _MOST_DIGITS)
-            self._place = start if found is None else found.end()
+            self._cursor = start if found is None else found.end()
         elif len(written) < width:
             raise InvalidDatetimeError(
                 f'source string too short for "{item.text}" formatting field',
@@ -263,8 +263,8 @@ class _Reader:
                     detail=f"Field requires {width} characters, but only {length} could be parsed.",
                     hint=_NOT_FIXED,
                 )
-            self._place += length
-        if self._place == start:
+            self._cursor += length
+        if self._cursor == start:
             raise InvalidDatetimeError(
                 f'invalid value "{written}" for "{item.text}"', detail="Value must be an integer."
             )
@@ -275,11 +275,11 @@ class _Reader:
 
     def _pass_ordinal(self, item: Item) -> None:
         if item.suffix.upper() == "TH":
-            self._place += 2
+            self._cursor += 2
 
 
 def _is_end_of_number(item: Item, following: Sequence[Item]) -> bool:
-    """Whether, by the template, no other number follows the number of `item` directly."""
+    """Whether the template has no other number directly after `item`."""
     if item.suffix.upper() == "TH" or not following:
         return True
     (after,) = following
@@ -289,7 +289,7 @@ def _is_end_of_number(item: Item, following: Sequence[Item]) -> bool:
 
 
 def _near_2020(year: int) -> int:
-    """The full year for one with fewer than four digits: the one nearest to 2020. 69 is 2069, and 70 is 1970."""
+    """Expand a year of fewer than four digits to the year nearest 2020: 69 is 2069, and 70 is 1970."""
     if year < 70 or 100 <= year < 520:
         return year + 2000
     return year + (1900 if year < 100 else 1000 if year < 1000 else 0)
@@ -348,7 +348,7 @@ _OF_TIME: Final = frozenset(
 def _fields_of(text: str, template: str, *, whole: bool = False) -> Counter[str]:
     """The fields. With `whole`, the text must have all of them, and nothing after them."""
     if len(text) > _MOST_CHARS:
-        raise ProgramLimitExceededError(f"a text that is read by a template has at most {_MOST_CHARS} characters")
+        raise ProgramLimitExceededError(f"input for a template can have at most {_MOST_CHARS} characters")
     reader = _Reader(text)
     items = date_items(template)
     number = reader.read(items)
@@ -424,7 +424,7 @@ def _date_of(fields: Counter[str], text: str) -> date:
         if not year:
             raise DatetimeOverflowError(
                 f'date out of range: "{shortened(text)}"',
-                hint="Dates begin with the year 1, and a text without a year is of the year 1 BC.",
+                hint="Dates before the year 1 are not supported, and input without a year means 1 BC.",
             )
         return date(year, month, day)
     except (ValueError, OverflowError):

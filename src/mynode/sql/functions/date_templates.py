@@ -57,14 +57,14 @@ _NUMBERS: Final[dict[str, tuple[int, Callable[[datetime], int]]]] = {
     "SSSS": (1, _seconds_of_day),
     "SS": (2, lambda value: value.second),
 }
-"""Patterns that write numbers, with the width to which these are padded with zeros, unless the prefix is FM."""
+"""Numeric patterns, each with its zero-padded width. The prefix FM turns padding off."""
 
 _FRACTIONS: Final[dict[str, tuple[int, Callable[[datetime], int]]]] = {
     "MS": (3, _fraction_of(3)),
     "US": (6, _fraction_of(6)),
     **{f"FF{digits}": (digits, _fraction_of(digits)) for digits in range(1, 7)},
 }
-"""Patterns that write the fraction of a second, which keeps the zeros at its beginning even with FM."""
+"""Patterns for fractions of a second, which keep their leading zeros even with FM."""
 
 _WORDS: Final[dict[str, tuple[int, Callable[[datetime], str]]]] = {
     "MONTH": (9, lambda value: MONTHS[value.month - 1]),
@@ -78,7 +78,7 @@ _WORDS: Final[dict[str, tuple[int, Callable[[datetime], str]]]] = {
     **dict.fromkeys(("AD", "BC"), (0, lambda _: "AD")),
     "TZ": (0, lambda value: "" if value.tzinfo is None else (value.tzname() or "").removeprefix("UTC") or "UTC"),
 }
-"""Patterns that write words, with the width to which these are padded with spaces, unless the prefix is FM."""
+"""Word patterns, each with its space-padded width. The prefix FM turns padding off."""
 
 _ZONES: Final = ("TZH", "TZM", "OF", "FX")
 """Patterns for the offset from UTC. FX has an effect only for reading."""
@@ -87,7 +87,7 @@ _CAPITALIZED: Final = ("Month", "Mon", "Day", "Dy")
 DATE_PATTERNS: Final = ("Y,YYY", *_NUMBERS, *_FRACTIONS, *_WORDS, *_ZONES, *_CAPITALIZED)
 
 date_items: Final = template_reader(
-    (*DATE_PATTERNS, *map(str.lower, DATE_PATTERNS)), prefixes="FM|fm|TM|tm", suffixes="TH|th|SP", made=tuple
+    (*DATE_PATTERNS, *map(str.lower, DATE_PATTERNS)), prefixes="FM|fm|TM|tm", suffixes="TH|th|SP", build=tuple
 )
 
 

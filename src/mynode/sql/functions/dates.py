@@ -80,7 +80,7 @@ ZONE_PARTS: Final[dict[str, Callable[[int], int]]] = {
     "timezone_hour": lambda seconds: int(seconds / 3600),
     "timezone_minute": lambda seconds: int(math.fmod(seconds, 3600) / 60),
 }
-"""Computed from the seconds east of UTC."""
+"""The time zone fields of `extract`, computed from the seconds east of UTC."""
 
 
 def extract_from_timestamp(field: str, value: datetime) -> Decimal:
@@ -188,12 +188,12 @@ def truncate(field: str, value: datetime) -> datetime:
 
 
 def truncate_in_zone(field: str, value: datetime, zone: str) -> datetime:
-    """Like `truncate`, but the unit begins by the clock of this time zone."""
+    """Like `truncate`, in the local time of this zone."""
     return _truncate_moment(field, value, zone_named(zone))
 
 
 def truncate_moment(field: str, value: datetime) -> datetime:
-    """Like `truncate`, but the unit begins by the clock of the session's time zone."""
+    """Like `truncate`, in the local time of the session's zone."""
     return _truncate_moment(field, value, session_zone())
 
 

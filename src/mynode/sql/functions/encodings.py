@@ -123,7 +123,7 @@ _CODECS: Final = {
     "WIN1252": "cp1252",
     "SQLASCII": "ascii",
 }
-"""The names of Python's codecs by those of PostgreSQL, in upper case and without punctuation."""
+"""Maps PostgreSQL's encoding names, in upper case and without punctuation, to Python's codecs."""
 
 
 def _codec(name: str) -> str:
@@ -135,7 +135,7 @@ def _codec(name: str) -> str:
 
 
 def convert_from(value: bytes, encoding: str) -> str:
-    """The text whose bytes in this encoding are given."""
+    """Decode bytes in this encoding."""
     decoder = codecs.getincrementaldecoder(_codec(encoding))()
     try:
         text = "".join([*map(decoder.decode, portions(value)), decoder.decode(b"", final=True)])

@@ -18,7 +18,8 @@ from mynode.values.types import ANY, INTEGER, TEXT, Value
 _SAFE: Final = re.compile(r"[a-z0-9_]+", re.ASCII)
 _QUOTED_WORDS: Final = RESERVED | FUNCTION_ONLY
 _SPECIFIER: Final = re.compile(
-    r"%(?:(?P<place>\d{1,9})\$)?(?P<left>-*)(?P<width>\*(?:(?P<width_place>\d{1,9})\$)?|\d{0,9})(?P<kind>.?)", re.DOTALL
+    r"%(?:(?P<ordinal>\d{1,9})\$)?(?P<left>-*)(?P<width>\*(?:(?P<width_ordinal>\d{1,9})\$)?|\d{0,9})(?P<kind>.?)",
+    re.DOTALL,
 )
 _BACKSLASH: Final = "\\"
 _MOST_SPECIFIERS: Final = 100_000
@@ -70,13 +71,13 @@ def formatted(template: str | None, *values: Value) -> str | None:
     if template is None:
         return None
     if sum(part.count("%") for part in portions(template)) > _MOST_SPECIFIERS:
-        raise ProgramLimitExceededError(f'a template of format() has at most {_MOST_SPECIFIERS} times "%"')
+        raise ProgramLimitExceededError(f'a format() template can contain at most {_MOST_SPECIFIERS} "%" characters')
     return joined(_formatted(template, values), "")
 
 
 def _formatted(template: str, values: tuple[Value, ...]) -> Iterator[str]:
     """The parts of the result, in their order."""
-    next_place, end = 1, 0
+    next_ordinal, end = 1, 0
     for found in _SPECIFIER.finditer(template):
         pause_if_due()
         yield template[end : found.start()]
@@ -87,8 +88,8 @@ def _formatted(template: str, values: tuple[Value, ...]) -> Iterator[str]:
             continue
         if kind not in ("s", "I", "L"):
             raise _bad_specifier(kind)
-        width, next_place = _width(found, values, next_place)
-        value, next_place = _taken(found["place"], values, next_place)
+        width, next_ordinal = _width(found, values, next_ordinal)
+        value, next_ordinal = _taken(found["ordinal"], values, next_ordinal)
         text = _converted(kind, value)
         if abs(width) > len(text):
             text = (pad_right if found["left"] or width < 0 else pad_left)(text, abs(width))
@@ -96,18 +97,18 @@ def _formatted(template: str, values: tuple[Value, ...]) -> Iterator[str]:
     yield template[end:]
 
 
-def _width(specifier: re.Match[str], values: tuple[Value, ...], next_place: int) -> tuple[int, int]:
+def _width(specifier: re.Match[str], values: tuple[Value, ...], next_ordinal: int) -> tuple[int, int]:
     """The width to which a text is padded, on the right if it is negative, and the number of the next value."""
     written = specifier["width"]
     if not written.startswith("*"):
-        return int(written or 0), next_place
-    value, next_place = _taken(specifier["width_place"], values, next_place)
-    return 0 if value is None else int(str(parse_text(shown(value), INTEGER))), next_place
+        return int(written or 0), next_ordinal
+    value, next_ordinal = _taken(specifier["width_ordinal"], values, next_ordinal)
+    return 0 if value is None else int(str(parse_text(shown(value), INTEGER))), next_ordinal
 
 
-def _taken(place: str | None, values: tuple[Value, ...], next_place: int) -> tuple[Value, int]:
+def _taken(written: str | None, values: tuple[Value, ...], next_ordinal: int) -> tuple[Value, int]:
     """The value with the number in the specifier or, without one, the next value; and the number after it."""
-    found = next_place if place is None else int(place)
+    found = next_ordinal if written is None else int(written)
     if found == 0:
         raise InvalidParameterValueError("format specifies argument 0, but arguments are numbered from 1")
     if found > len(values):

@@ -26,7 +26,7 @@ class Function:
         variadic: the last argument can be repeated.
         is_operator: `name` is a symbol that is written between or before the arguments.
         columns: the names and types of its columns, if it returns rows. Then `result` is the type of the only
-            column, or RECORD for several ones.
+            column, or RECORD for several columns.
         rows: if it returns rows, this is called instead of `implementation`, with the same arguments. It returns the
             values of the only column, or tuples.
     """
@@ -46,7 +46,7 @@ class Function:
     rows: Callable[..., Iterable[Value]] | None = None
 
     def parameters_for(self, count: int) -> tuple[SqlType, ...]:
-        """The types of the parameters for a call with `count` arguments; fewer if it does not accept so many."""
+        """The types of the parameters for a call with `count` arguments; fewer if it does not accept that many."""
         if self.variadic and count > len(self.parameters):
             return self.parameters + self.parameters[-1:] * (count - len(self.parameters))
         return self.parameters
@@ -63,13 +63,13 @@ class Aggregate:
         parameter: None for any type, and for `count(*)`, whose values are a True for each row.
         nullable: the result over no rows is NULL.
         keeps_values: the state contains all values. So they count as memory, and the result depends on their order.
-        takes_nulls: the values are tuples of one value each, so that NULLs are among them. This also applies to those
-            of the second argument.
+        takes_nulls: the values are tuples of one value each, so that NULLs are among them. This also applies to
+            the second argument.
         second: the type of the second argument, if it has one. Then the values are pairs without NULLs.
         inline: a Python statement that does the same as `step` for one value, for speed: `{s} += {v}`. {s} is the
             state, and {v} is the value.
-        merge: makes one state from those of some rows and of the rows after them. So a window that moves from row to
-            row needs only a few steps for each. Without it, each frame is aggregated from its start.
+        merge: combines the states of two consecutive runs of rows. So a window that moves from row to
+            row needs only a few steps per row. Without it, each frame is aggregated from its start.
     """
 
     name: str

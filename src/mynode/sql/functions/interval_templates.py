@@ -1,7 +1,7 @@
 """`to_char` for intervals.
 
 Patterns that need a date, such as `Month`, are errors. PostgreSQL reports this only for some of them, and writes
-numbers without meaning for others, such as the Julian day `J`.
+meaningless numbers for others, such as the Julian day `J`.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ _NUMBERS: Final[dict[str, tuple[int, Callable[[_Fields], int]]]] = {
     "SSSS": (1, _all_seconds),
     "SS": (2, lambda value: value.second),
 }
-"""Patterns that write numbers, with the width to which these are padded with zeros, unless the prefix is FM."""
+"""Numeric patterns, each with its zero-padded width. The prefix FM turns padding off."""
 
 _FRACTIONS: Final = {"MS": 3, "US": 6, **{f"FF{digits}": digits for digits in range(1, 7)}}
 
@@ -116,14 +116,14 @@ def _written(item: Item, value: _Fields) -> str:
 
 
 def _roman_month(item: Item, months: int) -> str:
-    """The month in which an interval ends that begins with a year; nothing for less than a month."""
+    """The interval's months within the year, as a Roman numeral; empty for less than a month."""
     text = ROMAN_MONTHS[(months - (months > 0)) % MONTHS_PER_YEAR] if months else ""
     text = text.lower() if item.text.islower() else text
     return text if item.prefix == "FM" or not months else text.ljust(4)
 
 
 def _padded(number: int, width: int) -> str:
-    """The number with at least so many digits. A minus does not count."""
+    """The number padded with zeros to `width` digits, not counting a minus sign."""
     return f"{number:0{width + (number < 0 < width)}d}"
 
 

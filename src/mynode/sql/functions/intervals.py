@@ -100,7 +100,7 @@ def justify_days(value: Interval) -> Interval:
 
 
 def justify_interval(value: Interval) -> Interval:
-    """Does both. All parts get the same sign."""
+    """Combines `justify_hours` and `justify_days`. All parts get the same sign."""
     months, days, microseconds = value.parts
     total = (DAYS_PER_MONTH * months + days) * MICROSECONDS_PER_DAY + microseconds
     sign = -1 if total < 0 else 1
@@ -110,7 +110,7 @@ def justify_interval(value: Interval) -> Interval:
 
 
 def _carried(larger: int, smaller: int, size: int) -> tuple[int, int]:
-    """Full `size`s of the smaller unit as one of the larger unit each, so that both numbers have the same sign."""
+    """Carry each full `size` of the smaller unit into the larger unit, and give both numbers the same sign."""
     total = larger * size + smaller
     sign = -1 if total < 0 else 1
     larger, smaller = divmod(abs(total), size)

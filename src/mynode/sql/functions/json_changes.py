@@ -152,7 +152,7 @@ def _plain(token: str) -> str:
 
 
 def _pretty(document: Jsonb) -> str:
-    """The document with each value on a line of its own. Strings contain no line breaks, so all are indentation."""
+    """The document with each value on a line of its own. Strings hold no raw line breaks, so indenting is safe."""
 
     def lines(parts: Iterable[str]) -> str:
         return joined((f"\n    {part.replace(chr(10), _NEXT_LINE)}" for part in parts), ",")
@@ -189,7 +189,7 @@ class _Change:
     after: bool = False
     fills: bool = False
 
-    def applied(self, text: str, level: int = 0) -> str:
+    def changed(self, text: str, level: int = 0) -> str:
         """The text at this level of the path, after the change."""
         pause_if_due()
         if self.path[level] is None:
@@ -209,7 +209,7 @@ class _Change:
         parts, key, is_last = dict(members(text)), self.path[level], level == len(self.path) - 1
         if not is_last:
             if key in parts:
-                parts[key] = self.applied(parts[key], level + 1)
+                parts[key] = self.changed(parts[key], level + 1)
             elif self.fills:
                 parts[key] = self._new(level + 1)
         elif key not in parts:
@@ -230,7 +230,7 @@ class _Change:
         index = self._index(level, len(parts))
         if 0 <= index < len(parts):
             if not is_last:
-                parts[index] = self.applied(parts[index], level + 1)
+                parts[index] = self.changed(parts[index], level + 1)
             else:
                 new = [] if self.value is None else [self.value]
                 old = [] if self.replaces else [parts[index]]
@@ -254,10 +254,10 @@ class _Change:
     def _new(self, level: int) -> str:
         """The value with new objects and arrays around it, for the rest of the path."""
         value = self.value or "null"
-        for place in range(len(self.path) - 1, level - 1, -1):
-            step = self.path[place]
+        for ordinal in range(len(self.path) - 1, level - 1, -1):
+            step = self.path[ordinal]
             if step is None:
-                raise NullValueNotAllowedError(f"path element at position {place + 1} is null")
+                raise NullValueNotAllowedError(f"path element at position {ordinal + 1} is null")
             if INDEX.fullmatch(step):
                 value = written_array([*_nulls(int(step)), value])
             else:
@@ -272,7 +272,7 @@ def _changed(document: Jsonb, change: _Change, verb: str = "set") -> Jsonb:
         raise InvalidParameterValueError(f"cannot {verb} path in scalar")
     if not change.path or (document.text in ("[]", "{}") and not change.creates):
         return document
-    return Jsonb(change.applied(document.text))
+    return Jsonb(change.changed(document.text))
 
 
 def _set(document: Jsonb, path: Array, value: Jsonb, creates: bool = True) -> Jsonb:
@@ -335,7 +335,7 @@ def assigning(count: int, *, to_array: bool) -> Function:
 
     def assign(document: Jsonb | None, value: Jsonb | None, *path: str | None) -> Jsonb:
         change = _Change(path, "null" if value is None else value.text, fills=True)
-        return Jsonb(change.applied(document.text if document is not None else "[]" if to_array else "{}"))
+        return Jsonb(change.changed(document.text if document is not None else "[]" if to_array else "{}"))
 
     return Function("jsonb_assign", (JSONB, JSONB, *(TEXT,) * count), JSONB, assign, strict=False)
 

@@ -98,8 +98,8 @@ class _Scope:
 
     Attributes:
         current: the item `@`.
-        length: that of the array around a subscript, for `last`.
-        forgives: whether missing parts are no errors, even in `strict` mode. This is so after `.**`.
+        length: the length of the subscripted array, for `last`.
+        forgives: whether missing parts are ignored, even in `strict` mode. Set after `.**`.
     """
 
     current: _Item
@@ -157,7 +157,7 @@ class _Search:
             case "sign +" | "sign -":
                 yield from self._signed(node, scope)
             case kind if kind in _ARITHMETIC:
-                left, right = (self._operand(node, place, scope) for place in (0, 1))
+                left, right = (self._operand(node, ordinal, scope) for ordinal in (0, 1))
                 yield format_numeric(_ARITHMETIC[kind](left, right))
             case _:
                 yield {True: "true", False: "false", None: "null"}[self._truth(node, scope)]
@@ -170,11 +170,11 @@ class _Search:
             else:
                 yield item
 
-    def _operand(self, node: Node, place: int, scope: _Scope) -> Decimal:
-        found = list(islice(self._unwrapped(node.operands[place], scope), 2))
+    def _operand(self, node: Node, ordinal: int, scope: _Scope) -> Decimal:
+        found = list(islice(self._unwrapped(node.operands[ordinal], scope), 2))
         number = _number(found[0]) if len(found) == 1 else None
         if number is None:
-            side = "right" if place else "left"
+            side = "right" if ordinal else "left"
             raise SingletonJsonItemRequiredError(
                 f"{side} operand of jsonpath operator {node.kind} is not a single numeric value"
             )
@@ -192,28 +192,28 @@ class _Search:
     # --- steps --------------------------------------------------------------------------------------------------------
 
     def _after(
-        self, steps: tuple[Node, ...], place: int, item: _Item, scope: _Scope, *, unwraps: bool
+        self, steps: tuple[Node, ...], ordinal: int, item: _Item, scope: _Scope, *, unwraps: bool
     ) -> Iterator[_Item]:
-        """The items that the steps from `place` on make of one item.
+        """The items that the steps from `ordinal` on produce from one item.
 
         Args:
             unwraps: whether the first of these steps goes through the elements of an array. It does so only once.
         """
         pause_if_due()
-        if place == len(steps):
+        if ordinal == len(steps):
             yield item
             return
-        step = steps[place]
+        step = steps[ordinal]
         if unwraps and step.kind in _UNWRAPPED and isinstance(item, str) and item[0] == "[":
             for part in elements(item):
-                yield from self._after(steps, place, part, scope, unwraps=False)
+                yield from self._after(steps, ordinal, part, scope, unwraps=False)
             return
         after = scope if step.kind != "**" or scope.forgives else replace(scope, forgives=True)
         for found in self._next(step, item, scope):
-            yield from self._after(steps, place + 1, found, after, unwraps=self._lax)
+            yield from self._after(steps, ordinal + 1, found, after, unwraps=self._lax)
 
     def _next(self, step: Node, item: _Item, scope: _Scope) -> Iterator[_Item]:
-        """The items that one step makes of one item."""
+        """The items that one step produces from one item."""
         kind = _kind(item)
         text = item if isinstance(item, str) else ""
         match step.kind:
@@ -270,7 +270,7 @@ class _Search:
             raise error(message)
 
     def _subscripted(self, step: Node, item: _Item, scope: _Scope) -> Iterator[_Item]:
-        """The elements of an array at the subscripts. In `lax` mode, another item is an array of one element."""
+        """The elements of an array at the subscripts. In `lax` mode, a non-array counts as an array of one element."""
         text = item if isinstance(item, str) and item[0] == "[" else None
         length = 1 if text is None else sum(1 for _ in elements(text))
         inner = replace(scope, length=length)
@@ -377,7 +377,7 @@ class _Search:
         return unquoted(left).startswith(unquoted(right))
 
     def _order(self, left: _Item, right: _Item) -> float | None:
-        """Less than, equal to or greater than 0; NaN for null and another item; None if there is no order."""
+        """Negative, zero or positive; NaN if exactly one item is null; None if the items cannot be compared."""
         if not isinstance(left, str) and not isinstance(right, str):
             return order_of_times(left, right, in_zone=self._in_zone)
         kinds = _kind(left), _kind(right)
@@ -405,7 +405,7 @@ def _compared(left: _Ordered, right: _Ordered) -> int:
 
 
 def _regular_flags(flags: str) -> str:
-    """The letters of PostgreSQL's regular expressions for those of XQuery."""
+    """Translate XQuery's regular expression flags to PostgreSQL's."""
     if "q" in flags:
         return "iq" if "i" in flags else "q"
     lines = {"": "p", "s": "s", "m": "n", "sm": "w"}["".join(flag for flag in "sm" if flag in flags)]
@@ -440,7 +440,7 @@ _NO_VARIABLES: Final = Jsonb("{}")
 
 
 def _found(document: Jsonb, path: str, variables: Jsonb, *, silent: bool, in_zone: bool) -> Iterator[str]:
-    """The texts of the items that the path finds. With `silent`, an error only ends them."""
+    """The texts of the items that the path finds. With `silent`, an error just ends the search."""
     root, strict = parsed(path)
     search = _Search(document, variables, strict=strict, in_zone=in_zone)
     try:
@@ -454,7 +454,7 @@ def _found(document: Jsonb, path: str, variables: Jsonb, *, silent: bool, in_zon
 
 
 def _first_two(found: Iterator[str]) -> list[str]:
-    """The first items. The others are computed, too, because there can be an error."""
+    """The first two items. The rest are still computed, because they can raise an error."""
     first = list(islice(found, 2))
     for _ in found:
         pass

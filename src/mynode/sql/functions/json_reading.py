@@ -25,7 +25,7 @@ SCALARS: Final = frozenset(("string", "number", "boolean", "null"))
 INDEX: Final = re.compile(r"\s*[+-]?[0-9]{1,10}")
 """An index in a path."""
 _INDEXED_CHARS: Final = range(256, MIB)
-"""The parts of the last documents of this length are kept, because a query may ask one document for many of them."""
+"""Recent documents in this length range have their parts cached, since a query may ask for many parts of each."""
 _NEAR_START: Final = 8
 
 
@@ -135,7 +135,7 @@ def _length(document: Json) -> int:
 
 
 def _refuse(name: str, document: Json) -> None:
-    """The error for a document of another kind than the function needs, in PostgreSQL's various words."""
+    """Raise PostgreSQL's error for a document of the wrong kind. The wording depends on the function."""
     kind = kind_of(document.text)
     is_scalar = kind in SCALARS
     other = "a scalar" if is_scalar else f"an {kind}"

@@ -30,7 +30,7 @@ JSON_RECORDS: Final = tuple(
     for type_ in (JSON, JSONB)
     for suffix in ("", "set")
 )
-"""They need a list of column definitions in FROM, with which `with_columns` makes another function of them."""
+"""Functions that need a column definition list in FROM. `with_columns` specializes them for that list."""
 
 
 @lru_cache(1_024)
@@ -46,11 +46,13 @@ def with_columns(name: str, columns: tuple[tuple[str, SqlType], ...]) -> Functio
 
 @lru_cache(1_024)
 def populating(row: SqlType) -> Sequence[Function]:
-    """`json_populate_record(base, document)` and its relatives for a row type. `base` has the missing values."""
+    """`json_populate_record(base, document)` and its relatives for a row type. `base` supplies the missing values."""
     found: list[Function] = []
     for type_ in (JSON, JSONB) if row.fields else ():
-        one, many = f"{type_}_populate_record", f"{type_}_populate_recordset"
-        found.append(Function(one, (row, type_), row, partial(_record, one, row.fields), strict=False, nullable=True))
+        single, many = f"{type_}_populate_record", f"{type_}_populate_recordset"
+        found.append(
+            Function(single, (row, type_), row, partial(_record, single, row.fields), strict=False, nullable=True)
+        )
         function = returning(many, (row, type_), ((many, row),), partial(_records, many, row.fields))
         found.append(replace(function, strict=False))
     return found
@@ -73,8 +75,8 @@ def _records(name: str, columns: _Columns, base: Record | None, document: Json |
             raise InvalidParameterValueError(f"argument of {name} must be an array of objects")
         found = dict(members(part))
         values = (
-            _value(found.get(column), type_) if base is None or column in found else base[place]
-            for place, (column, type_) in enumerate(columns)
+            _value(found.get(column), type_) if base is None or column in found else base[ordinal]
+            for ordinal, (column, type_) in enumerate(columns)
         )
         yield Record(names, tuple(values))
 

@@ -81,12 +81,12 @@ def _read(found: re.Match[str]) -> TimeItem:
 
 
 def order_of_times(left: TimeItem, right: TimeItem, *, in_zone: bool) -> int | None:
-    """Less than, equal to or greater than 0; None if one is a time of day and the other is not.
+    """Negative, zero or positive; None if one is a time of day and the other is not.
 
     Args:
-        in_zone: whether a time without a time zone can be one of the session's zone.
+        in_zone: whether a time without a time zone may be interpreted in the session's zone.
 
-    Raises `FeatureNotSupportedError` if it would have to be one, but must not.
+    Raises `FeatureNotSupportedError` if that is necessary but not allowed.
     """
     if isinstance(left, time) != isinstance(right, time):
         return None

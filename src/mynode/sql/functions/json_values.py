@@ -25,9 +25,9 @@ from mynode.values.text import format_text
 from mynode.values.types import ANY, ANY_ARRAY, BOOLEAN, JSON, JSONB, RECORD, TEXT_ARRAY, Row, SqlType, Value
 
 _Make: TypeAlias = Callable[[str], Json]
-"""Makes the value of a text: `Json` or, for JSONB, `Jsonb.parse`."""
+"""Turns a text into a value: `Json` or, for JSONB, `Jsonb.parse`."""
 _WHOLE_OFFSET: Final = re.compile(r"[+-][0-9]{2}$")
-"""The offset of a time zone in hours. JSON has the minutes, too."""
+"""Matches a zone offset in whole hours, to which JSON adds the minutes."""
 _BOTH: Final[tuple[tuple[str, SqlType, _Make], ...]] = (("json", JSON, Json), ("jsonb", JSONB, Jsonb.parse))
 """For each type: the beginning of its functions' names, the type, and how a text becomes a value."""
 
@@ -74,12 +74,14 @@ def _object(make: _Make, name: str, *arguments: Value) -> Json:
             hint=f"The arguments of {name}() must consist of alternating keys and values.",
         )
     pairs = []
-    for place in range(0, len(arguments), 2):
-        key, value = arguments[place : place + 2]
+    for ordinal in range(0, len(arguments), 2):
+        key, value = arguments[ordinal : ordinal + 2]
         if key is None and make is Json:
-            raise InvalidParameterValueError(f"argument {place + 1} cannot be null", hint="Object keys should be text.")
+            raise InvalidParameterValueError(
+                f"argument {ordinal + 1} cannot be null", hint="Object keys should be text."
+            )
         if key is None:
-            raise InvalidParameterValueError(f"argument {place + 1}: key must not be null")
+            raise InvalidParameterValueError(f"argument {ordinal + 1}: key must not be null")
         pairs.append(f"{_key(key)} : {written(value)}")
     return make(f"{{{joined(pairs, ', ')}}}")
 

@@ -33,14 +33,14 @@ class _Reader:
     def __init__(self, text: str, layout: Layout) -> None:
         self._text = text
         self._layout = layout
-        self._place = 0
+        self._cursor = 0
         self.sign = ""
         self.digits = ""
         self.decimals = 0
 
     @property
     def _next(self) -> str:
-        return self._text[self._place : self._place + 1]
+        return self._text[self._cursor : self._cursor + 1]
 
     def read(self) -> None:
         fills = self._layout.fills
@@ -49,17 +49,17 @@ class _Reader:
                 return
             match item.pattern:
                 case "" if item.text:
-                    self._place += 1
+                    self._cursor += 1
                 case "9" | "0" | "." | "D":
                     self._read_digit(item.pattern)
-                    self._place += 1
+                    self._cursor += 1
                 case "," | "G" if fills and self._next == ",":
-                    self._place += 1
+                    self._cursor += 1
                 case "MI" | "PL" | "SG":
                     signs = {"MI": "-", "PL": "+"}.get(item.pattern, "+-")
                     if self._next in signs:
                         self.sign = self._next
-                        self._place += 1
+                        self._cursor += 1
                     else:
                         self._pass_others(1)
                 case "L":
@@ -71,13 +71,13 @@ class _Reader:
         """Skip up to `most` characters that cannot be a part of a number."""
         for _ in range(most):
             if self._next and self._next not in _DATA:
-                self._place += 1
+                self._cursor += 1
 
     def _read_digit(self, pattern: str) -> None:
         """Read the next digit or point, and a sign directly before the first digit or after the last one."""
         found = self._layout.found
         if self._next == " ":
-            self._place += 1
+            self._cursor += 1
         if pattern not in POINTS and not self.sign and not self.digits.strip("."):
             self._read_sign_before()
         character = self._next
@@ -93,11 +93,11 @@ class _Reader:
         self.digits += character if is_read else ""
         if self.sign or not self.digits.strip(".") or not character:
             return
-        following = self._text[self._place + 1 : self._place + 2]
+        following = self._text[self._cursor + 1 : self._cursor + 2]
         if "S" in found and is_read:
             if following and following in "+-":
                 self.sign = following
-                self._place += 1
+                self._cursor += 1
         elif not is_read and not found.isdisjoint(("MI", "PL", "SG")) and character in "+-":
             self.sign = character
 
@@ -109,7 +109,7 @@ class _Reader:
             self.sign = "-"
         else:
             return
-        self._place += 1
+        self._cursor += 1
 
 
 def text_to_number(text: str, template: str) -> Decimal | None:
@@ -129,7 +129,7 @@ def text_to_number(text: str, template: str) -> Decimal | None:
     digits = reader.digits.removesuffix(".")
     if not digits:
         raise InvalidTextRepresentationError(f'invalid input syntax for type {NUMERIC}: "{shortened(text)}"')
-    precision = layout.places + layout.shift + reader.decimals
+    precision = layout.whole_digits + layout.shift + reader.decimals
     number = restricted_numeric(Decimal(reader.sign + digits), precision, reader.decimals)
     if "V" not in layout.found:
         return number

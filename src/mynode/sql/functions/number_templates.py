@@ -25,7 +25,7 @@ from mynode.values.numeric import EXACT, format_numeric, with_scale
 from mynode.values.types import BIGINT, FLOAT, INTEGER, NUMERIC, REAL, TEXT
 
 POINTS: Final = frozenset((".", "D"))
-_PLACES: Final = frozenset((".", "D", "9", "0"))
+_DIGIT_PATTERNS: Final = frozenset((".", "D", "9", "0"))
 _LONGEST_NUMERAL: Final = 15
 _ROMAN: Final = (
     *((1000, "M"), (900, "CM"), (500, "D"), (400, "CD"), (100, "C"), (90, "XC"), (50, "L"), (40, "XL")),
@@ -41,7 +41,7 @@ class Layout:
     """A measured template.
 
     Attributes:
-        places: the number of digits before the point.
+        whole_digits: the number of digits before the point.
         decimals: the number of digits after the point.
         shift: the number of digits after V. The number is multiplied by 10 ** shift.
         first_zero: the number of the first digit that is written as 0 instead of a blank; None without such a digit.
@@ -54,7 +54,7 @@ class Layout:
     """
 
     items: tuple[Item, ...]
-    places: int = 0
+    whole_digits: int = 0
     decimals: int = 0
     shift: int = 0
     first_zero: int | None = None
@@ -79,7 +79,7 @@ _NOT_TOGETHER: Final = {
     "0": ("PR",),
     "EEEE": ("EEEE", "FM", "S", "PR", "MI", "PL", "SG", "RN", "V", "B"),
 }
-"""For each pattern, those that cannot be before it."""
+"""For each pattern, the patterns that must not precede it."""
 
 
 def _laid_out(items: tuple[Item, ...]) -> Layout:
@@ -94,26 +94,26 @@ def _laid_out(items: tuple[Item, ...]) -> Layout:
         for other in _NOT_TOGETHER.get(pattern, ()):
             if other in layout.found:
                 raise _contradiction(pattern, other)
-        if pattern == "B" and (layout.places or layout.decimals):
+        if pattern == "B" and (layout.whole_digits or layout.decimals):
             continue
         match pattern:
             case "9" if "V" in layout.found:
                 layout.shift += 1
             case "9" | "0":
                 if pattern == "0" and layout.first_zero is None and not layout.has_point:
-                    layout.first_zero = layout.places
+                    layout.first_zero = layout.whole_digits
                 if layout.has_point:
                     layout.decimals += 1
                 else:
-                    layout.places += 1
+                    layout.whole_digits += 1
                 if pattern == "0":
-                    layout.last_zero = layout.places + layout.decimals
+                    layout.last_zero = layout.whole_digits + layout.decimals
             case "." | "D":
                 layout.has_point = True
             case "FM":
                 layout.fills = False
             case "S" if not layout.has_point:
-                layout.sign_first, layout.digits_before_sign = True, layout.places
+                layout.sign_first, layout.digits_before_sign = True, layout.whole_digits
         layout.found |= {pattern}
     return layout
 
@@ -132,7 +132,7 @@ NUMBER_PATTERNS: Final = (
     *(",", ".", "0", "9", "B", "C", "D", "EEEE", "FM", "G", "L"),
     *("MI", "PL", "PR", "RN", "SG", "SP", "S", "TH", "V"),
 )
-number_layout: Final = template_reader((*NUMBER_PATTERNS, *map(str.lower, NUMBER_PATTERNS)), made=_laid_out)
+number_layout: Final = template_reader((*NUMBER_PATTERNS, *map(str.lower, NUMBER_PATTERNS)), build=_laid_out)
 
 
 class _Writer:
@@ -144,35 +144,35 @@ class _Writer:
     """
 
     def __init__(self, layout: Layout, number: str, sign: str) -> None:
-        places = layout.places + layout.shift
+        whole_digits = layout.whole_digits + layout.shift
         whole = len(number.partition(".")[0])
-        if sign and whole > places:
-            number = f"{'#' * places}.{'#' * layout.decimals}"
+        if sign and whole > whole_digits:
+            number = f"{'#' * whole_digits}.{'#' * layout.decimals}"
         self._layout = layout
         self._number = number
         self._sign = sign
-        self._blanks = max(places - whole, 0) if sign else 0
+        self._blanks = max(whole_digits - whole, 0) if sign else 0
         """Digits of the template before the first digit of the number."""
-        self._place = 0
+        self._cursor = 0
         """How many digits and points of the template are written."""
         self._taken = 0
         """How many characters of the number are written."""
         self._in_number = False
-        """Whether the template's last digit was written, so that a comma after it is written, too, not a blank."""
+        """Whether the previous digit was written. If so, a following comma is written too, instead of a blank."""
         found = layout.found
         signs_itself = not found.isdisjoint(("MI", "PL", "SG"))
         self._brackets = "PR" in found and (signs_itself or layout.fills or sign == "-")
-        self._sign_behind = "S" in found and not (layout.sign_first and places != layout.digits_before_sign)
+        self._sign_behind = "S" in found and not (layout.sign_first and whole_digits != layout.digits_before_sign)
         if signs_itself:
             self._is_signed = not found.isdisjoint(("MI", "SG"))
         else:
             self._is_signed = sign == "+" and not layout.fills and "S" not in found
-        self._end = places + layout.decimals - 1 + layout.has_point
+        self._end = whole_digits + layout.decimals - 1 + layout.has_point
         """The position of the last digit, after which a bracket or a sign follows."""
         if self._blanks or not self._is_signed:
             self._end += 1
         self._last = self._last_shown()
-        """With FM: the position in the number of its last digit without zeros at the end."""
+        """With FM: the offset of the number's last digit, ignoring trailing zeros."""
 
     def _last_shown(self) -> int | None:
         if self._layout.fills or not self._layout.has_point or "." not in self._number:
@@ -184,7 +184,7 @@ class _Writer:
     def written(self) -> str:
         parts: list[str] = []
         for item in self._layout.items:
-            part = self._digit(item.pattern) if item.pattern in _PLACES else self._other(item)
+            part = self._digit(item.pattern) if item.pattern in _DIGIT_PATTERNS else self._other(item)
             if part is None:
                 break
             parts.append(part)
@@ -222,19 +222,19 @@ class _Writer:
         zero = self._layout.first_zero
         self._in_number = False
         parts = [self._sign_before(zero)]
-        if self._place >= self._blanks:
+        if self._cursor >= self._blanks:
             taken = self._take(pattern)
             if taken is None:
                 return None
             parts.append(taken)
-        elif zero is not None and zero <= self._place:
+        elif zero is not None and zero <= self._cursor:
             parts.append("0")
             self._in_number = True
         else:
             parts.append(" " if self._layout.fills else "")
-        if self._last != self._taken and self._place + 1 == self._end:
+        if self._last != self._taken and self._cursor + 1 == self._end:
             parts.append(self._sign_after())
-        self._place += 1
+        self._cursor += 1
         return "".join(parts)
 
     def _hides_zero(self) -> bool:
@@ -246,7 +246,7 @@ class _Writer:
         return self._last is not None and self._number[self._last] == "."
 
     def _sign_before(self, zero: int | None) -> str:
-        has_come = self._place >= self._blanks or zero == self._place
+        has_come = self._cursor >= self._blanks or zero == self._cursor
         if self._is_signed or not has_come or (self._hides_zero() and not self._has_no_decimals()):
             return ""
         if "S" in self._layout.found:
@@ -263,13 +263,13 @@ class _Writer:
         return self._sign if self._sign_behind else ""
 
     def _take(self, pattern: str) -> str | None:
-        place = self._taken
+        offset = self._taken
         hides_zero = self._hides_zero()
-        character = self._number[place : place + 1]
+        character = self._number[offset : offset + 1]
         self._taken += len(character)
         if character == ".":
             return "."
-        if self._last is not None and place > self._last and pattern != "0":
+        if self._last is not None and offset > self._last and pattern != "0":
             return ""
         if hides_zero:
             return " " if self._layout.fills else "0" if self._has_no_decimals() else ""
@@ -334,7 +334,7 @@ def _scientific(value: Decimal, layout: Layout) -> str:
 
 
 def _no_number(layout: Layout) -> str:
-    return f" {'#' * layout.places}.{'#' * (layout.decimals + 4)}"
+    return f" {'#' * layout.whole_digits}.{'#' * (layout.decimals + 4)}"
 
 
 def _numeral(number: int) -> str:

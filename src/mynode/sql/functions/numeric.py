@@ -86,7 +86,7 @@ def _quotient_scale(dividend: Decimal, divisor: Decimal) -> int:
 
 
 def bounded_scale(wanted: int, *operands: Decimal) -> int:
-    """The wanted scale, but at least that of the operands, and at most the greatest scale of results."""
+    """The wanted scale, raised to the operands' scale and capped at the maximum."""
     return min(max(wanted, 0, *map(scale_of, operands)), _MAX_RESULT_SCALE)
 
 
@@ -202,7 +202,7 @@ def without_zeros(value: Decimal) -> Decimal:
 
 
 def _operators() -> list[Function]:
-    pair, one = (NUMERIC, NUMERIC), (NUMERIC,)
+    pair, single = (NUMERIC, NUMERIC), (NUMERIC,)
 
     def of(name: str, types: tuple[SqlType, ...], run: Implementation, inline: str | None = None) -> Function:
         return Function(name, types, NUMERIC, run, inline, is_operator=True)
@@ -213,9 +213,9 @@ def _operators() -> list[Function]:
         of("*", pair, multiply),
         of("/", pair, divide),
         of("%", pair, modulo),
-        of("-", one, negative),
-        of("+", one, lambda value: value, "{0}"),
-        of("@", one, absolute),
+        of("-", single, negative),
+        of("+", single, lambda value: value, "{0}"),
+        of("@", single, absolute),
     ]
 
 

@@ -1,6 +1,6 @@
 """Converts names of catalog objects to numbers and back: `'city'::regclass`, `16384::regclass`, `to_regtype('int')`.
 
-Types are known without the catalog. All other objects are searched in `ExecutionContext.facts`.
+Types are known without the catalog. All other objects are looked up in `ExecutionContext.facts`.
 """
 
 from __future__ import annotations

@@ -47,9 +47,9 @@ def _discrete(fraction: float, values: Sequence[Any]) -> Value:
 
 def _continuous(fraction: float, values: Sequence[Any]) -> Value:
     _check(fraction)
-    place = fraction * (len(values) - 1)
-    low, high = values[math.floor(place)], values[math.ceil(place)]
-    share = place - math.floor(place)
+    rank = fraction * (len(values) - 1)
+    low, high = values[math.floor(rank)], values[math.ceil(rank)]
+    share = rank - math.floor(rank)
     found: Value = low
     if share and isinstance(low, Interval):
         found = add(low, multiply(subtract(high, low), share))
@@ -74,7 +74,7 @@ def _finish(found: _Sorted | None, choose: Callable[..., Value]) -> Value:
 
 @cache
 def percentile(name: str, value: SqlType, *, of_many: bool) -> Aggregate | None:
-    """The aggregate for values of this type; None if there is none. `of_many` fractions it returns an array."""
+    """The aggregate for values of this type; None if there is none. With `of_many`, it returns an array."""
     is_discrete = name == "percentile_disc"
     type_ = value if is_discrete or value is INTERVAL else FLOAT
     result, fractions = (array_of(type_), array_of(FLOAT)) if of_many else (type_, FLOAT)
@@ -85,11 +85,11 @@ def percentile(name: str, value: SqlType, *, of_many: bool) -> Aggregate | None:
 
 
 _Runs: TypeAlias = tuple[Any, int, Any, int]
-"""The most frequent value and its number; the last value and its number so far."""
+"""The most frequent value and its count, then the last value and its count so far."""
 
 
 def _count_runs(found: _Runs | None, values: Sequence[Any]) -> _Runs | None:
-    """Equal values follow each other."""
+    """Count runs of equal values in the sorted input."""
     for value in with_pauses(values):
         if found is None:
             found = (value, 1, value, 1)
@@ -123,17 +123,17 @@ RANKS: Final = {
         _function("cume_dist", FLOAT, lambda not_after, rows: (not_after + 1) / (rows + 1)),
     )
 }
-"""By name, the functions that compute the result from two numbers: of the rows that come before the imagined one (for
-`dense_rank`, of different ones; for `cume_dist`, also of equal ones), and of all rows.
+"""The functions that compute a hypothetical row's rank from two counts: the rows before it, and all rows.
 
-They ignore further arguments: those of the call, which must be the same for all rows of the group.
+`dense_rank` counts distinct preceding rows, and `cume_dist` also counts equal rows. The call's direct arguments are
+passed too, but only to check that they are the same in the whole group.
 """
 
 ORDERED_SETS: Final = frozenset((MODE, *PERCENTILES))
-"""The aggregates that only exist with WITHIN GROUP. Those of `RANKS` are window functions, too."""
+"""The aggregates that only exist with WITHIN GROUP. The functions in `RANKS` are window functions, too."""
 
 
 @cache
 def same_in_group(type_: SqlType) -> Function:
-    """The function that returns its first argument, an aggregate, and requires that the others are those of a group."""
+    """A function that returns its first argument, an aggregate. The others are passed so that GROUP BY checks them."""
     return Function("", (type_, ANY), type_, lambda value, *_: value, strict=False, nullable=True)

@@ -32,13 +32,13 @@ _MOST_TEXT_CHARS: Final = 4_096
 """For longer texts or patterns no regular expression is used, because its time can grow with their product."""
 _MOST_WILDCARDS: Final = 100_000
 _MOST_STEPS: Final = 500_000
-"""The most steps for finding one segment in a text, about half a second."""
+"""The maximum number of steps for finding one segment in a text, about half a second."""
 _CHARS_PER_STEP: Final = 1_000
 _FEW_STEPS: Final = 64
 _SEARCHED_AT_ONCE: Final = 4_096
 
 _STANDS_FOR_ITSELF: Final = ("\ud800", "\ud801", "\ud802")
-"""They replace an escaped escape character, `%` and `_` in the pattern. No text contains half a surrogate pair."""
+"""Placeholders for an escaped escape character, `%` and `_`. They are lone surrogates, which no text contains."""
 
 
 class _Segment(NamedTuple):
@@ -90,11 +90,11 @@ def _expression(pattern: str, escape: str, folds: bool) -> re.Pattern[str]:
 
 def _source(segment: _Segment) -> str:
     parts: list[str] = []
-    place = 0
+    covered = 0
     for offset, run in segment.runs:
-        parts.append("." * (offset - place) + re.escape(run))
-        place = offset + len(run)
-    return "".join(parts) + "." * (segment.length - place)
+        parts.append("." * (offset - covered) + re.escape(run))
+        covered = offset + len(run)
+    return "".join(parts) + "." * (segment.length - covered)
 
 
 def _segments(pattern: str, escape: str, folds: bool) -> Iterator[_Segment]:
@@ -120,13 +120,13 @@ def _segment(part: str, meant: dict[int, str]) -> _Segment:
     if not part:
         return _NOTHING
     runs: list[tuple[int, str]] = []
-    place = 0
+    cursor = 0
     for texts in split(part, "_"):
         for text in texts:
             if text:
-                runs.append((place, text.translate(meant) if meant else text))
-            place += len(text) + 1
-    return _Segment(place - 1, tuple(runs))
+                runs.append((cursor, text.translate(meant) if meant else text))
+            cursor += len(text) + 1
+    return _Segment(cursor - 1, tuple(runs))
 
 
 _NOTHING: Final = _Segment(0, ())
@@ -140,23 +140,23 @@ def _fits(text: str, segments: Iterable[_Segment]) -> bool:
         return len(text) == first.length and _stands(text, first, 0)
     if not _stands(text, first, 0):
         return False
-    place = first.length
+    cursor = first.length
     for following in rest:
-        place = _place(text, segment, place)
-        if place < 0:
+        cursor = _find_segment(text, segment, cursor)
+        if cursor < 0:
             return False
-        place += segment.length
+        cursor += segment.length
         segment = following
-    return len(text) - place >= segment.length and _stands(text, segment, len(text) - segment.length)
+    return len(text) - cursor >= segment.length and _stands(text, segment, len(text) - segment.length)
 
 
-def _stands(text: str, segment: _Segment, place: int) -> bool:
+def _stands(text: str, segment: _Segment, cursor: int) -> bool:
     """Whether the segment's runs match at this position. The caller checks that the text is long enough."""
-    return all(text.startswith(run, place + offset) for offset, run in segment.runs)
+    return all(text.startswith(run, cursor + offset) for offset, run in segment.runs)
 
 
-def _place(text: str, segment: _Segment, place: int) -> int:
-    """The first position, from `place` on, where the segment matches, or -1.
+def _find_segment(text: str, segment: _Segment, cursor: int) -> int:
+    """The first position, from `cursor` on, where the segment matches, or -1.
 
     The runs take turns: each moves the position forward to the next one where this run matches, until all runs agree.
     So a rare run skips many positions. For example, to find `a_b` in `acaaab`: `a` matches at 0, `b` moves the position
@@ -167,27 +167,29 @@ def _place(text: str, segment: _Segment, place: int) -> int:
     turn = agreed = steps = 0
     while agreed < len(runs):
         offset, run = runs[turn]
-        if text.startswith(run, place + offset):
+        if text.startswith(run, cursor + offset):
             agreed += 1
         else:
-            found = find(text, run, place + offset) - offset
-            if found < place:
+            found = find(text, run, cursor + offset) - offset
+            if found < cursor:
                 return -1
-            steps += 1 + (found - place + len(run)) // _CHARS_PER_STEP
-            place, agreed = found, 1
+            steps += 1 + (found - cursor + len(run)) // _CHARS_PER_STEP
+            cursor, agreed = found, 1
         steps += 1
         if steps > _FEW_STEPS and segment.length <= _MOST_PATTERN_CHARS:
-            return _searched(text, segment, place)
+            return _searched(text, segment, cursor)
         if steps > _MOST_STEPS:
-            raise ProgramLimitExceededError("LIKE takes too long for this text and pattern", hint="Use fewer _ in it.")
+            raise ProgramLimitExceededError(
+                "LIKE takes too long for this text and pattern", hint="Use fewer _ wildcards in the pattern."
+            )
         turn = (turn + 1) % len(runs)
         pause_if_due()
-    return place if place + segment.length <= len(text) else -1
+    return cursor if cursor + segment.length <= len(text) else -1
 
 
-def _searched(text: str, segment: _Segment, place: int) -> int:
+def _searched(text: str, segment: _Segment, cursor: int) -> int:
     search = re.compile(_source(segment), re.DOTALL).search
-    for start in range(place, len(text), _SEARCHED_AT_ONCE):
+    for start in range(cursor, len(text), _SEARCHED_AT_ONCE):
         pause_if_due()
         if found := search(text, start, start + _SEARCHED_AT_ONCE + segment.length - 1):
             return found.start()

@@ -1,4 +1,4 @@
-"""Row values: makes them of their entries, and takes them apart."""
+"""Functions that build row values and take them apart."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ ROW: Final = "row"
 
 
 @lru_cache(_KEPT)
-def entry_of(place: int, type_: SqlType) -> Function:
-    """The function that returns the entry number `place`, from 0, of a row."""
-    return Function(f"entry{place + 1}", (RECORD,), type_, itemgetter(place), nullable=True)
+def entry_of(ordinal: int, type_: SqlType) -> Function:
+    """The function that returns the entry of a row at this ordinal."""
+    return Function(f"entry{ordinal + 1}", (RECORD,), type_, itemgetter(ordinal), nullable=True)
 
 
 @lru_cache(_KEPT)

@@ -14,8 +14,8 @@ chooses FLOAT, the preferred type of numbers.
 For operators, an operand without a type is first tried with the type of the other operand. A REAL with another number
 type is a FLOAT.
 
-Two rules differ from PostgreSQL. If a parameter has no type yet, rule 3 does not apply, because its value will tell a
-better type. And if nothing else fits, a BIGINT is accepted for an INTEGER, as in `substr(name, n)`: columns that old
+Two rules differ from PostgreSQL. If a parameter has no type yet, rule 3 does not apply, because its value will suggest
+a better type. And if nothing else fits, a BIGINT is accepted for an INTEGER, as in `substr(name, n)`: columns that old
 versions created as INTEGER are BIGINT now.
 """
 
@@ -253,7 +253,7 @@ def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) 
 
 
 def _plain(type_: SqlType) -> SqlType:
-    """The type of arrays that has functions of its own for arrays of this one."""
+    """The array type whose functions serve arrays of this type."""
     if type_.element is None or (type_ not in VECTORS and type_.element not in SAME_AS_TEXT):
         return type_
     return array_of(TEXT if type_.element in SAME_AS_TEXT else type_.element) or type_
@@ -272,18 +272,20 @@ def _choose_or_narrow(
 def _choose(candidates: Iterable[Function], types: Sequence[SqlType], untyped_parameter: bool) -> list[Function]:
     """The candidates that are left after rule 4: none if nothing fits, several if the call is ambiguous."""
     best = [function for function in candidates if _accepts(function, types)]
-    places = range(len(types))
-    best = _most(best, len(types), lambda wanted: sum(wanted[place] is types[place] for place in places))
+    ordinals = range(len(types))
+    best = _most(best, len(types), lambda wanted: sum(wanted[ordinal] is types[ordinal] for ordinal in ordinals))
     if not untyped_parameter:
-        best = _most(best, len(types), lambda wanted: sum(_prefers(wanted[place], types[place]) for place in places))
-    for place in places:
-        if types[place] is UNKNOWN and len(best) > 1:
-            best = _of_best_category(best, place, untyped_parameter)
+        best = _most(
+            best, len(types), lambda wanted: sum(_prefers(wanted[ordinal], types[ordinal]) for ordinal in ordinals)
+        )
+    for ordinal in ordinals:
+        if types[ordinal] is UNKNOWN and len(best) > 1:
+            best = _of_best_category(best, ordinal, untyped_parameter)
     return best
 
 
 def _most(candidates: list[Function], count: int, points: Callable[[Sequence[SqlType]], int]) -> list[Function]:
-    """The candidates whose types of `count` arguments get the most points."""
+    """The candidates whose parameter types score highest for a call with `count` arguments."""
     if len(candidates) < 2:
         return candidates
     found = [points(function.parameters_for(count)) for function in candidates]
@@ -294,11 +296,9 @@ def _prefers(wanted: SqlType, given: SqlType) -> bool:
     return wanted is given or (wanted.preferred and wanted.category is given.category)
 
 
-def _of_best_category(candidates: list[Function], place: int, untyped_parameter: bool) -> list[Function]:
-    """Rule 4 for an argument without a type: the candidates with TEXT or, if all have types of one category, with its
-    preferred type.
-    """
-    wanted = {function: function.parameters_for(place + 1)[place] for function in candidates}
+def _of_best_category(candidates: list[Function], ordinal: int, untyped_parameter: bool) -> list[Function]:
+    """Rule 4 for an untyped argument: prefer TEXT, or else the preferred type of a category that all share."""
+    wanted = {function: function.parameters_for(ordinal + 1)[ordinal] for function in candidates}
     categories = {type_.category for type_ in wanted.values()}
     if Category.STRING in categories:
         category = Category.STRING

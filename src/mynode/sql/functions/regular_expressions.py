@@ -1,8 +1,8 @@
 """Regular expressions: `~`, SIMILAR TO, `regexp_replace` and the like. RE2 matches every pattern in linear time.
 
-As in PostgreSQL, the first match counts, and of several at the same position the longest, unless the quantifiers are
-lazy (`*?`). A pattern with both greedy and lazy quantifiers can only test a text, but not extract or replace a part of
-it: RE2 does not have PostgreSQL's rules for the length of such a match.
+As in PostgreSQL, the leftmost longest match wins, unless the quantifiers are lazy (`*?`). A pattern with both greedy
+and lazy quantifiers can only test a text, but not extract or replace a part of it: RE2 does not have PostgreSQL's rules
+for the length of such a match.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ _REASONS: Final = {
     "bad repetition operator": "quantifier operand invalid",
     "invalid repetition size": "invalid repetition count(s)",
 }
-"""PostgreSQL's error messages by those of RE2."""
+"""Maps RE2's error messages to PostgreSQL's."""
 
 
 class Match(Protocol):
@@ -80,7 +80,7 @@ class _Compiled(Protocol):
 
 
 class _Expression:
-    """A compiled pattern. It is compiled again for texts with other than ASCII characters, which need a larger program.
+    """A compiled pattern. It is compiled again for non-ASCII texts, which need a larger program.
 
     Args:
         tests: whether it is used only to test texts, not to find the position of a match.
@@ -101,7 +101,7 @@ class _Expression:
         if found.greedy and found.lazy and not self._tests:
             raise FeatureNotSupportedError(
                 "a regular expression with both greedy and lazy parts can only test a text",
-                hint="Where .*? is meant to end at a character, [^...]* does the same: <[^>]*> for <.*?>.",
+                hint="To stop at a character, use [^...]* instead of .*?, for example <[^>]*> instead of <.*?>.",
             )
         options = re2.Options()
         options.max_mem = _MOST_MEMORY
@@ -111,7 +111,7 @@ class _Expression:
         try:
             compiled: _Compiled = re2.compile(found.pattern, options)
         except re2.error as error:
-            why = error.args[0].decode(errors="replace").split(":")[0]  # without the pattern for RE2 behind it
+            why = error.args[0].decode(errors="replace").split(":")[0]  # drop the translated pattern that follows
             raise invalid(_REASONS.get(why, why)) from None
         return compiled
 
@@ -180,7 +180,7 @@ def matches_any_case(text: str, pattern: str) -> bool:
 
 
 def matches_with(text: str, pattern: str, letters: str = "") -> bool:
-    """The same with options as letters (`regular_syntax.Flags`)."""
+    """Like `matches`, with options as letters (`regular_syntax.Flags`)."""
     if "g" in letters:
         raise _no_global("regexp_like")
     return _expression(pattern, letters, tests=True).first(text) is not None
@@ -201,26 +201,26 @@ def _of_standard(pattern: str, escape: str) -> str:
     """
     if len(escape) > 1:
         raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
-    made: list[str] = []
+    output: list[str] = []
     is_escaped = in_brackets = False
     for character in pattern:
         pause_if_due()
         if is_escaped:
-            made.append(escaped(character))
+            output.append(escaped(character))
             is_escaped = False
         elif character == escape:
             is_escaped = True
         elif in_brackets:
-            made.append("\\\\" if character == "\\" else character)
+            output.append("\\\\" if character == "\\" else character)
             in_brackets = character != "]"
         elif character == "[":
             in_brackets = True
-            made.append(character)
+            output.append(character)
         elif character in "%_(":
-            made.append({"%": ".*", "_": ".", "(": "(?:"}[character])
+            output.append({"%": ".*", "_": ".", "(": "(?:"}[character])
         else:
-            made.append(f"\\{character}" if character in "\\.^$" else character)
-    return f"^(?:{''.join(made)})$"
+            output.append(f"\\{character}" if character in "\\.^$" else character)
+    return f"^(?:{''.join(output)})$"
 
 
 # --- parts -----------------------------------------------------------------------------------------------------------
@@ -276,8 +276,8 @@ def _split_to_array(text: str, pattern: str, letters: str = "") -> Row:
 
 
 def _substr(text: str, pattern: str, start: int = 1, number: int = 1, letters: str = "") -> str | None:
-    for place, match in enumerate(_from(text, pattern, start, letters, "regexp_substr"), 1):
-        if place == _positive("n", number):
+    for ordinal, match in enumerate(_from(text, pattern, start, letters, "regexp_substr"), 1):
+        if ordinal == _positive("n", number):
             return match.group()
     return None
 
@@ -321,21 +321,21 @@ def _replace_from(text: str, pattern: str, replacement: str, start: int, number:
 
 def _replaced(text: str, expression: _Expression, replacement: str, start: int, number: int) -> str:
     pieces = _replacement_pieces(replacement)
-    made: list[str] = []
+    output: list[str] = []
     length = end = 0
-    for place, match in enumerate(expression.all(text, start), 1):
-        if number and place < number:
+    for ordinal, match in enumerate(expression.all(text, start), 1):
+        if number and ordinal < number:
             continue
         first, last = match.span()
         parts = (text[end:first], *(part if isinstance(part, str) else _group(match, part) for part in pieces))
-        made += parts
+        output += parts
         length += sum(map(len, parts))
         if length > MAX_ROW_BYTES:
             too_long()
         end = last
         if number:
             break
-    return "".join((*made, text[end:]))
+    return "".join((*output, text[end:]))
 
 
 def _group(match: Match, number: int) -> str:
@@ -345,15 +345,15 @@ def _group(match: Match, number: int) -> str:
 def _replacement_pieces(replacement: str) -> tuple[str | int, ...]:
     """The texts in a replacement, and between them the numbers of groups: `a\\1b\\&` is ("a", 1, "b", 0)."""
     pieces: list[str | int] = []
-    done = place = 0
-    while (place := find(replacement, "\\", place)) >= 0:
+    done = offset = 0
+    while (offset := find(replacement, "\\", offset)) >= 0:
         pause_if_due()
-        letter = replacement[place + 1 : place + 2]
+        letter = replacement[offset + 1 : offset + 2]
         if letter and letter in "&123456789\\":
-            pieces += (replacement[done:place], "\\" if letter == "\\" else 0 if letter == "&" else int(letter))
-            done = place = place + 2
+            pieces += (replacement[done:offset], "\\" if letter == "\\" else 0 if letter == "&" else int(letter))
+            done = offset = offset + 2
         else:
-            place += 1
+            offset += 1
     return (*pieces, replacement[done:])
 
 

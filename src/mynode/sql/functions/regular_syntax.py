@@ -3,7 +3,7 @@
     PostgreSQL    RE2
     \\yfoo\\Z       \\bfoo\\z
     a{2}{         a{2}\\{
-    \\d+           [0-9]+, or [\\p{Nd}]+ for texts with other than ASCII characters
+    \\d+           [0-9]+, or [\\p{Nd}]+ for non-ASCII texts
 
 Back references, lookahead and lookbehind are rejected, because they cannot be matched in linear time.
 """
@@ -42,10 +42,10 @@ _NAMED: Final = {
     "xdigit": "0-9A-Fa-f",
 }
 _CHARACTERS: Final = {"a": 7, "b": 8, "e": 27, "f": 12, "n": 10, "r": 13, "t": 9, "v": 11, "0": 0}
-_PLACES: Final = {"A": r"\A", "Z": r"\z", "y": r"\b", "Y": r"\B"}
+_ANCHORS: Final = {"A": r"\A", "Z": r"\z", "y": r"\b", "Y": r"\B"}
 _HEXADECIMAL: Final = {"u": 4, "U": 8, "x": 8}
 _QUANTIFIERS: Final = "*+?"
-_UNREPEATABLE: Final = [["^"], ["$"], *([place] for place in _PLACES.values())]
+_UNREPEATABLE: Final = [["^"], ["$"], *([anchor] for anchor in _ANCHORS.values())]
 _SPECIAL: Final = frozenset(r"\.+*?()|[]{}^$")
 
 
@@ -151,14 +151,14 @@ def escaped(text: str) -> str:
 class _Translator:
     """Translates one pattern, from its first to its last character."""
 
-    __slots__ = ("_flags", "_greedy", "_lazy", "_made", "_pattern", "_place", "_sets")
+    __slots__ = ("_cursor", "_flags", "_greedy", "_lazy", "_output", "_pattern", "_sets")
 
     def __init__(self, pattern: str, flags: Flags, *, for_ascii: bool) -> None:
         self._pattern = pattern
         self._flags = flags
         self._sets = _ASCII if for_ascii else _UNICODE
-        self._place = 0
-        self._made: list[str] = []
+        self._cursor = 0
+        self._output: list[str] = []
         self._greedy = self._lazy = False
 
     def translation(self) -> Translation:
@@ -169,18 +169,18 @@ class _Translator:
         prefix = f"(?{modes})" if modes else ""
         if flags.literal:
             return Translation(prefix + escaped(self._pattern), greedy=False, lazy=False)
-        while self._place < len(self._pattern):
+        while self._cursor < len(self._pattern):
             pause_if_due()
-            self._made.append(self._next())
-        return Translation(prefix + "".join(self._made), self._greedy, self._lazy)
+            self._output.append(self._next())
+        return Translation(prefix + "".join(self._output), self._greedy, self._lazy)
 
     def _take(self) -> str:
-        character = self._pattern[self._place]
-        self._place += 1
+        character = self._pattern[self._cursor]
+        self._cursor += 1
         return character
 
     def _at(self, text: str) -> bool:
-        return self._pattern.startswith(text, self._place)
+        return self._pattern.startswith(text, self._cursor)
 
     def _next(self) -> str:
         character = self._take()
@@ -191,21 +191,21 @@ class _Translator:
                 return self._brackets()
             case "(":
                 return self._parenthesis()
-            case "{" if not self._pattern[self._place : self._place + 1].isdigit():
+            case "{" if not self._pattern[self._cursor : self._cursor + 1].isdigit():
                 return r"\{"
             case "{":
-                end = self._pattern.find("}", self._place)
+                end = self._pattern.find("}", self._cursor)
                 if end < 0:
                     raise invalid("braces {} not balanced")
-                count, self._place = self._pattern[self._place - 1 : end + 1], end + 1
+                count, self._cursor = self._pattern[self._cursor - 1 : end + 1], end + 1
                 return self._quantified(count)
             case "*" | "+" | "?":
                 return self._quantified(character)
             case "|":
                 self._greedy = True
             case "#" if self._flags.expanded:
-                end = self._pattern.find("\n", self._place)
-                self._place = len(self._pattern) if end < 0 else end
+                end = self._pattern.find("\n", self._cursor)
+                self._cursor = len(self._pattern) if end < 0 else end
                 return ""
             case _ if self._flags.expanded and character.isspace():
                 return ""
@@ -213,12 +213,12 @@ class _Translator:
 
     def _quantified(self, quantifier: str) -> str:
         if self._at("?"):
-            self._place += 1
+            self._cursor += 1
             self._lazy = True
             quantifier += "?"
         else:
             self._greedy = True
-        if self._pattern[self._place : self._place + 1] in tuple(_QUANTIFIERS) or self._made[-1:] in _UNREPEATABLE:
+        if self._pattern[self._cursor : self._cursor + 1] in tuple(_QUANTIFIERS) or self._output[-1:] in _UNREPEATABLE:
             raise invalid("quantifier operand invalid")
         return quantifier
 
@@ -226,26 +226,26 @@ class _Translator:
         if not self._at("?"):
             return "("
         if self._at("?:"):
-            self._place += 2
+            self._cursor += 2
             return "(?:"
         if self._at("?#"):
-            end = self._pattern.find(")", self._place)
-            self._place = len(self._pattern) if end < 0 else end + 1
+            end = self._pattern.find(")", self._cursor)
+            self._cursor = len(self._pattern) if end < 0 else end + 1
             return ""
         if self._at("?=") or self._at("?!") or self._at("?<"):
-            raise FeatureNotSupportedError("looking ahead or behind in regular expressions is not supported")
+            raise FeatureNotSupportedError("lookahead and lookbehind in regular expressions are not supported")
         raise invalid("quantifier operand invalid")
 
     def _escape(self) -> str:
-        if self._place == len(self._pattern):
+        if self._cursor == len(self._pattern):
             raise invalid("invalid escape \\ sequence")
         letter = self._take()
         if letter in "yYmM" and self._sets is _UNICODE:
             raise FeatureNotSupportedError(
                 f"\\{letter} in a regular expression is supported only for texts of ASCII characters"
             )
-        if letter in _PLACES:
-            return _PLACES[letter]
+        if letter in _ANCHORS:
+            return _ANCHORS[letter]
         if letter in "mM":
             return self._word_edge(letter)
         if letter in "dsw":
@@ -258,7 +258,7 @@ class _Translator:
     def _word_edge(self, letter: str) -> str:
         """`\\m` before, or `\\M` after, a letter or digit is `\\b`. Elsewhere, RE2 has nothing that means the same."""
         beside = (
-            self._pattern[self._place : self._place + 1] if letter == "m" else self._pattern[: self._place - 2][-1:]
+            self._pattern[self._cursor : self._cursor + 1] if letter == "m" else self._pattern[: self._cursor - 2][-1:]
         )
         if beside.isalnum() or beside == "_":
             return r"\b"
@@ -272,17 +272,17 @@ class _Translator:
             return f"\\x{{{_CHARACTERS[letter]:X}}}"
         if letter == "B":
             return r"\\"
-        if letter == "c" and self._place < len(self._pattern):
+        if letter == "c" and self._cursor < len(self._pattern):
             return f"\\x{{{ord(self._take()) & 31:X}}}"
         if letter in _HEXADECIMAL:
-            start = self._place
+            start = self._cursor
             most = start + _HEXADECIMAL[letter]
             while (
-                self._place < min(most, len(self._pattern)) and self._pattern[self._place] in "0123456789abcdefABCDEF"
+                self._cursor < min(most, len(self._pattern)) and self._pattern[self._cursor] in "0123456789abcdefABCDEF"
             ):
-                self._place += 1
-            digits = self._pattern[start : self._place]
-            if not digits or (letter != "x" and self._place < most):
+                self._cursor += 1
+            digits = self._pattern[start : self._cursor]
+            if not digits or (letter != "x" and self._cursor < most):
                 raise invalid("invalid escape \\ sequence")
             return f"\\x{{{digits}}}"
         if letter.isdigit():
@@ -296,13 +296,13 @@ class _Translator:
         if self._at("[:<:]]") or self._at("[:>:]]"):
             raise FeatureNotSupportedError("[[:<:]] and [[:>:]] in regular expressions are not supported: use \\y")
         is_negated = self._at("^")
-        self._place += is_negated
+        self._cursor += is_negated
         parts: list[str] = []
-        first = self._place
-        while self._place < len(self._pattern):
+        first = self._cursor
+        while self._cursor < len(self._pattern):
             pause_if_due()
             character = self._take()
-            if character == "]" and self._place - 1 > first:
+            if character == "]" and self._cursor - 1 > first:
                 if is_negated and self._flags.within_line:
                     parts.append("\\n")
                 return f"[{'^' if is_negated else ''}{''.join(parts)}]"
@@ -311,16 +311,16 @@ class _Translator:
 
     def _in_brackets(self, character: str) -> str:
         if character == "[" and self._at(":"):
-            name, closing, _ = self._pattern[self._place + 1 :].partition(":]")
+            name, closing, _ = self._pattern[self._cursor + 1 :].partition(":]")
             if not closing or name not in _NAMED:
                 raise invalid("invalid character class")
-            self._place += len(name) + 3
+            self._cursor += len(name) + 3
             return f"[:{name}:]" if self._sets is _ASCII else _NAMED[name]
         if character == "[" and (self._at(".") or self._at("=")):
             raise FeatureNotSupportedError("collating elements in regular expressions are not supported")
         if character != "\\":
             return character if character == "-" else escaped(character)
-        if self._place == len(self._pattern):
+        if self._cursor == len(self._pattern):
             raise invalid("invalid escape \\ sequence")
         letter = self._take()
         if letter in "dsw":

@@ -1,4 +1,4 @@
-"""`nextval`, `currval`, `lastval` and `setval`; and the numbers for columns that take theirs from a sequence."""
+"""`nextval`, `currval`, `lastval` and `setval`, and the values of columns that use a sequence."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def _current_value(context: _Context, of: int | str) -> int:
 
 
 def _last_value(context: _Context) -> int:
-    """What `nextval` last returned in this session, for whatever sequence."""
+    """What `nextval` last returned in this session, for any sequence."""
     last = context.numbers.last
     if not last:
         raise OperationRefusedError("lastval is not yet defined in this session")
@@ -138,5 +138,5 @@ def calls_sequence(text: str, tree: ast.Statement) -> bool:
     """Whether the statement calls `nextval` or `setval`. Then even a query changes something."""
     lowered = text.lower()
     if not any(name in lowered for name in _NAMES):
-        return False  # nearly always, and quickly
+        return False  # the fast path for nearly all statements
     return any(isinstance(node, ast.FunctionCall) and node.name in _NAMES for node in ast.walk(tree))

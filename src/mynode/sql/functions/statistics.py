@@ -62,9 +62,9 @@ def _add_reals(state: _Floats, values: Sequence[float]) -> _Floats:
 
 
 def merged_sums(left: tuple[Any, ...], right: tuple[Any, ...]) -> tuple[Any, ...]:
-    """The sums of two states that consist of exact sums."""
+    """Merge two states that consist of exact sums."""
     pairs = zip(left, right, strict=True)
-    return tuple(add(one, other) if isinstance(one, Decimal) else one + other for one, other in pairs)
+    return tuple(add(own, other) if isinstance(own, Decimal) else own + other for own, other in pairs)
 
 
 def _exact(state: _Integers | _Numerics, *, of_sample: bool, root: bool) -> Decimal | None:

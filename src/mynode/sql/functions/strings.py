@@ -94,10 +94,10 @@ def overlay(text: str, part: str, start: int, length: int | None = None) -> str:
 
 
 def translate(text: str, old: str, new: str) -> str:
-    """The text with each character of `old` replaced by that at the same position in `new`, or removed without one."""
+    """Replace each character of `old` by the corresponding character of `new`, or remove it if `new` is too short."""
     table: dict[int, str | None] = {}
-    for place, character in enumerate(chain.from_iterable(portions(old))):
-        table.setdefault(ord(character), new[place] if place < len(new) else None)
+    for offset, character in enumerate(chain.from_iterable(portions(old))):
+        table.setdefault(ord(character), new[offset] if offset < len(new) else None)
     return change(text, lambda part: part.translate(table), "")
 
 
@@ -123,11 +123,11 @@ def capitalize(text: str) -> str:
     """
     if len(text) <= PORTION:
         return _capitalized(text)
-    before, made = "", []
+    before, output = "", []
     for part in portions(text):
-        made.append(_capitalized(before + part)[len(before) :])  # a word can continue from the previous portion
+        output.append(_capitalized(before + part)[len(before) :])  # a word can continue from the previous portion
         before = part[-1]
-    return "".join(made)
+    return "".join(output)
 
 
 def _capitalized(text: str) -> str:

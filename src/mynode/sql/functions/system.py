@@ -31,7 +31,7 @@ class SessionSettings(Protocol):
         """Set a setting, `local` for the rest of the transaction. Returns the new value. Raises the errors of SET."""
 
     def listed(self) -> Sequence[tuple[str, str, str, bool]]:
-        """All of them: name, value, description, and whether they can be set."""
+        """All settings: name, value, description, and whether each can be set."""
 
     def live_rows(self, name: str, now: datetime, *, is_operator: bool) -> tuple[str, list[Row]]:
         """The names of the columns, and the rows, of a system table about the running node."""
@@ -87,7 +87,7 @@ def _settings(context: _Context) -> SessionSettings:
 
 
 def _known_length(name: str) -> str:
-    """The name in lower case, cut to slightly more than the longest name of a setting, so that this takes no time."""
+    """The name in lower case. It is first cut to just over the longest setting name, so that this is always fast."""
     return name[: 2 * MAX_IDENTIFIER_BYTES + 1].lower()
 
 

@@ -44,9 +44,9 @@ class Item:
 
 
 def template_reader(
-    patterns: Iterable[str], prefixes: str = "", suffixes: str = "", *, made: Callable[[tuple[Item, ...]], T]
+    patterns: Iterable[str], prefixes: str = "", suffixes: str = "", *, build: Callable[[tuple[Item, ...]], T]
 ) -> Callable[[str], T]:
-    """A function that splits a template into items, and returns what `made` returns for them. Its results are cached.
+    """A function that splits a template into items, and returns what `build` returns for them. Its results are cached.
 
     Args:
         patterns: all patterns, in upper and lower case.
@@ -76,7 +76,7 @@ def template_reader(
     def read(template: str) -> T:
         if len(template) > _MOST_CHARS:
             raise ProgramLimitExceededError(f"a template has at most {_MOST_CHARS} characters")
-        return made(tuple(items(template)))
+        return build(tuple(items(template)))
 
     kept = lru_cache(_KEPT)(read)
     return lambda template: (kept if len(template) <= _MOST_KEPT_CHARS else read)(template)

@@ -43,7 +43,7 @@ from mynode.values.types import (
 
 
 def time_plus(value: time, interval: Interval) -> time:
-    """The time of day after the hours and smaller units of an interval. Its days and months do not count."""
+    """Add an interval to a time of day, ignoring the interval's days and months."""
     moved = after_midnight(since_midnight(value) + interval.parts[2] * MICROSECOND)
     return with_offset(moved, value.offset) if isinstance(value, ZonedTime) else moved
 
@@ -93,7 +93,7 @@ def _at_offset(value: ZonedTime, offset: timedelta) -> ZonedTime:
 
 
 def _at_zone(context: Any, zone: str, value: ZonedTime) -> ZonedTime:
-    """What clocks in this zone show, with its offset of today."""
+    """What clocks in this zone show, using today's offset."""
     found = zone_named(zone)
     return _at_offset(value, offset_in(found, to_local(context.now, found)))
 

@@ -1,7 +1,8 @@
-"""Which functions are IMMUTABLE: with the same arguments, they return the same result for ever.
+"""Which functions are IMMUTABLE: they always return the same result for the same arguments.
 
-Only such functions can be used in indexes and generated columns. What depends on the session, such as its time zone, is
-not immutable. PostgreSQL also excludes the functions that format dates and numbers, and so does this module.
+Only such functions can be used in indexes and generated columns. A function that depends on the session, such as its
+time zone, is not immutable. PostgreSQL also excludes the functions that format dates and numbers, and so does this
+module.
 """
 
 from __future__ import annotations

@@ -121,7 +121,7 @@ def _tiles(partition: Partition) -> Iterator[Value]:
 
 
 def _shifted(partition: Partition, direction: int) -> Iterator[Value]:
-    """The value of the row that is some rows away; if there is no such row, the third argument or NULL."""
+    """The value of the row at the given offset; if there is no such row, the third argument or NULL."""
     size = partition.peers[-1]
     for row in range(size):
         offset = partition.argument(1, row, 1)
@@ -190,8 +190,8 @@ class RangeOffset:
     Attributes:
         type: the type of the offset.
         none: the offset 0. Smaller ones are errors.
-        minus: the value less an offset. The result can be compared with other values, and never overflows.
-        plus: the value and an offset.
+        minus: subtracts an offset. The result can be compared with other values, and never overflows.
+        plus: adds an offset.
     """
 
     type: SqlType
@@ -234,4 +234,4 @@ RANGE_OFFSETS: Final = {
         FLOAT, 0, lambda value, offset: exact(value) - offset, lambda value, offset: exact(value) + offset
     ),
 }
-"""By the type of the value in ORDER BY."""
+"""How to apply a RANGE offset, by the type of the ORDER BY value."""

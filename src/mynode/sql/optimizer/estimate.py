@@ -97,9 +97,9 @@ def _scanned(scan: plan.Scan) -> float:
     match scan.access:
         case plan.FullScan():
             return scan.table_rows * prod(map(_passing_share, scan.settled))  # the conditions of a partial index
-        case plan.KeyPoints(keys, null_places):
+        case plan.KeyPoints(keys, null_ordinals):
             path = scan.path
-            is_whole = path is not None and path.is_unique and len(path.columns) == len(keys[0]) and not null_places
+            is_whole = path is not None and path.is_unique and len(path.columns) == len(keys[0]) and not null_ordinals
             return len(keys) * (1 if is_whole else max(1, scan.table_rows * _EQUAL ** len(keys[0])))
         case plan.KeyRange(prefix, low, high):
             narrowed = _RANGE if low is None or high is None else _RANGE * _RANGE
@@ -164,9 +164,7 @@ def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:
     return _FEWEST_VALUES
 
 
-def _values_in_table(position: int, scan: plan.Scan) -> float:
+def _values_in_table(ordinal: int, scan: plan.Scan) -> float:
     rows = scan.table_rows
-    unique = (
-        path.columns[0].position for path in access_paths(scan.table) if path.is_unique and len(path.columns) == 1
-    )
-    return rows if position in unique else min(rows, max(rows / _ROWS_PER_VALUE, _FEWEST_VALUES))
+    unique = (path.columns[0].ordinal for path in access_paths(scan.table) if path.is_unique and len(path.columns) == 1)
+    return rows if ordinal in unique else min(rows, max(rows / _ROWS_PER_VALUE, _FEWEST_VALUES))

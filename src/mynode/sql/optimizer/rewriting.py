@@ -51,7 +51,7 @@ def _change_plan(node: plan.DataPlan | plan.SchemaPlan, change: Rule) -> plan.Da
         case plan.Select() | plan.Insert() | plan.Update() | plan.Delete():
             return _change_data_plan(node, change)
         case plan.WithChanges(changes, statement):
-            changed = tuple(replace(one, change=_change_data_plan(one.change, change)) for one in changes)
+            changed = tuple(replace(common, change=_change_data_plan(common.change, change)) for common in changes)
             return plan.WithChanges(changed, _change_data_plan(statement, change))
         case plan.CreateTableAs():
             return replace(node, input=change(node.input))

@@ -65,7 +65,7 @@ def keys_of(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
 
 
 def _columns(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
-    return tuple(ColumnValue(scan.table_columns[column.position]) for column in path.columns)
+    return tuple(ColumnValue(scan.table_columns[column.ordinal]) for column in path.columns)
 
 
 def note_computed_paths(node: plan.QueryNode) -> plan.QueryNode:

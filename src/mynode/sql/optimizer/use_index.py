@@ -111,7 +111,7 @@ def use_index(node: plan.QueryNode) -> plan.QueryNode:
 
 def first_columns(scan: plan.Scan) -> set[PlanColumn]:
     """The first column of each access path of the table."""
-    return {scan.table_columns[path.columns[0].position] for path in access_paths(scan.table)}
+    return {scan.table_columns[path.columns[0].ordinal] for path in access_paths(scan.table)}
 
 
 def compared_columns(condition: Expression) -> set[PlanColumn]:

@@ -170,7 +170,7 @@ def _schema_change(node: plan.SchemaPlan, measures: Measures | None) -> _Shown:
                 return _Shown(f"Create Index on {node.table.name}", ("Skipped: it exists",))
             columns = node.table.columns
             key = [
-                (column.expression or columns[column.position].name) + (" DESC" if column.descending else "")
+                (column.expression or columns[column.ordinal].name) + (" DESC" if column.descending else "")
                 for column in node.draft.columns
             ]
             return _Shown(f"Create Index {node.draft.name} on {node.table.name}", (f"Key: {', '.join(key)}",))
@@ -378,7 +378,7 @@ def _scan(scan: plan.Scan) -> _Shown:
     facts = {"Node Type": kind, "Scan Direction": direction, "Index Name": path.name, **facts}
     names = next((list(map(describe, computed.keys)) for computed in scan.computed if computed.path == path), None)
     if names is None:
-        names = [table.columns[column.position].name for column in path.columns]
+        names = [table.columns[column.ordinal].name for column in path.columns]
     match scan.access:
         case plan.FullScan():
             return _Shown(title, facts=facts)
@@ -390,15 +390,17 @@ def _scan(scan: plan.Scan) -> _Shown:
 
 
 def _points(names: Sequence[str], points: plan.KeyPoints) -> str:
-    keys, nulls = points.keys, points.null_places
+    keys, nulls = points.keys, points.null_ordinals
     if len(keys) == 1:
         pairs = enumerate(zip(names, keys[0], strict=True))
-        tests = (f"{name} {'IS NULL' if place in nulls else f'= {describe(value)}'}" for place, (name, value) in pairs)
+        tests = (
+            f"{name} {'IS NULL' if ordinal in nulls else f'= {describe(value)}'}" for ordinal, (name, value) in pairs
+        )
         return f"({' AND '.join(tests)})"
     if len(names) == 1:
         return f"({names[0]} IN ({describe_list([key[0] for key in keys])}))"
     found = f"(({', '.join(names)}) IN ({', '.join(f'({describe_list(key)})' for key in keys)}))"
-    return " AND ".join((found, *(f"({names[place]} IS NULL)" for place in nulls)))
+    return " AND ".join((found, *(f"({names[ordinal]} IS NULL)" for ordinal in nulls)))
 
 
 def _range(names: Sequence[str], access: plan.KeyRange) -> str:

@@ -8,8 +8,8 @@ The plan of `SELECT name FROM t WHERE a = 1 ORDER BY name`, from the top down:
           Scan(t)
 
 The `columns` of a node describe the rows that it returns, one value per column. Expressions refer to columns by their
-ids, not by their positions in the row. So a rule can move a node without changing its expressions. The executor looks
-up the positions when it builds the operators.
+ids, not by their ordinals in the row. So a rule can move a node without changing its expressions. The executor looks
+up the ordinals when it builds the operators.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ class KeyPoints:
     For example, with a path (a, b) the keys ((1, 2), (3, 2)) mean `a = 1 AND b = 2 OR a = 3 AND b = 2`.
 
     Attributes:
-        keys: a NULL in a key finds no rows, because `a = NULL` is not TRUE, except in `null_places`.
-        null_places: the columns for which the condition is `IS NULL`. They are NULL in all keys.
+        keys: a NULL in a key finds no rows, because `a = NULL` is not TRUE, except in `null_ordinals`.
+        null_ordinals: the columns for which the condition is `IS NULL`. They are NULL in all keys.
     """
 
     keys: tuple[tuple[Expression, ...], ...]
-    null_places: tuple[int, ...] = ()
+    null_ordinals: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

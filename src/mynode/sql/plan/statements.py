@@ -56,7 +56,7 @@ class RowRules:
 
     Attributes:
         columns: the table's columns, as the expressions refer to them.
-        generated: the value of each generated column, by its position.
+        generated: the value of each generated column, by its ordinal.
         checks: in the order in which they are tested, which is that of their names.
     """
 
@@ -278,7 +278,7 @@ class Rewrite:
     Attributes:
         columns: the old table's columns.
         values: the value of each column of the new table, over `columns`.
-        numbered: positions of new identity columns.
+        numbered: ordinals of new identity columns.
     """
 
     columns: tuple[PlanColumn, ...]

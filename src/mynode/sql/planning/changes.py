@@ -25,7 +25,7 @@ from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
-from mynode.sql.binding.subqueries import applied, per_row, value_rows
+from mynode.sql.binding.subqueries import per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.function import Function
@@ -109,9 +109,9 @@ class ChangePlanner:
         foreign_keys = references.of_insert(table, self._tables, self._ids)
         if statement.on_conflict is not None and statement.on_conflict.update is not None:
             targets = _assigned_names(statement.on_conflict.update.assignments)
-            assigned = [table.position_of(target.name) for target in targets]
-            positions = _with_generated(table, [position for position in assigned if position is not None])
-            foreign_keys = references.of_update(table, positions, self._tables, self._ids) or foreign_keys
+            assigned = [table.ordinal_of(target.name) for target in targets]
+            ordinals = _with_generated(table, [ordinal for ordinal in assigned if ordinal is not None])
+            foreign_keys = references.of_update(table, ordinals, self._tables, self._ids) or foreign_keys
         return plan.Insert(table, rows, row_rules(table, self._ids), on_conflict, foreign_keys, returning)
 
     def _inserted_rows(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
@@ -120,8 +120,8 @@ class ChangePlanner:
             return plan.ValueRows((tuple(default_of(column, self._ids) for column in table.columns),), columns)
         targets = _target_columns(table, statement.columns)
         ignored = {
-            position
-            for position, column in enumerate(table.columns)
+            ordinal
+            for ordinal, column in enumerate(table.columns)
             if column.identity not in (None, Identity.SERIAL) and statement.overriding is ast.Overriding.USER_VALUE
         }
         if isinstance(source, ast.Query):
@@ -135,8 +135,8 @@ class ChangePlanner:
             for target in given:
                 _refuse_generated(table.columns[target], statement, source.position)
             full = tuple(
-                given[position] if position in given else default_of(column, self._ids)
-                for position, column in enumerate(table.columns)
+                given[ordinal] if ordinal in given else default_of(column, self._ids)
+                for ordinal, column in enumerate(table.columns)
             )
             return plan.Project(source_plan, full, columns)
         rows_given: list[dict[int, ast.Expression | ast.Default]] = []
@@ -160,9 +160,9 @@ class ChangePlanner:
     ) -> tuple[Expression, ...]:
         return tuple(
             default_of(column, self._ids)
-            if isinstance(node := given.get(position), ast.Default | None)
+            if isinstance(node := given.get(ordinal), ast.Default | None)
             else binder.assigned(node, column.type, column.name)
-            for position, column in enumerate(table.columns)
+            for ordinal, column in enumerate(table.columns)
         )
 
     def _assigned_column(self, column: Column, value: Expression, position: int) -> Expression:
@@ -181,7 +181,7 @@ class ChangePlanner:
         )
         binder = self._queries.binder(scope, "ON CONFLICT DO UPDATE")
         new_values = self._assignments(table, clause.update.assignments, binder, present)
-        values = tuple(new_values.get(position, ColumnValue(column)) for position, column in enumerate(present))
+        values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(present))
         where = clause.update.where
         pending = binder.take_pending()
         condition = None if where is None else (binder.condition(where, "WHERE"), binder.take_pending())
@@ -210,8 +210,8 @@ class ChangePlanner:
         new_columns = self._ids.of_table(table, name)
         passed = (changed.scan.columns[-1], *changed.source_columns(statement.returning))
         old_columns = changed.scan.table_columns
-        values = tuple(new_values.get(position, ColumnValue(column)) for position, column in enumerate(old_columns))
-        rows = applied(changed.node, binder.take_pending())
+        values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(old_columns))
+        rows = with_subqueries(changed.node, binder.take_pending())
         new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
         scope = side_by_side(
             Scope((_source(statement.table, table, new_columns),)), changed.sources, statement.position
@@ -219,7 +219,7 @@ class ChangePlanner:
         returning = self._returning(statement.returning, scope, new_rows.columns)
         key_columns = table.primary_key.columns if table.primary_key else ()
         assigned = _with_generated(table, new_values.keys())
-        moves = any(position in assigned for position in key_columns)
+        moves = any(ordinal in assigned for ordinal in key_columns)
         foreign_keys = references.of_update(table, assigned, self._tables, self._ids)
         return plan.Update(
             table, new_rows, row_rules(table, self._ids), moves, changed.repeats, foreign_keys, returning
@@ -232,7 +232,7 @@ class ChangePlanner:
         binder: Binder,
         columns: Sequence[PlanColumn],
     ) -> dict[int, Expression]:
-        """The new values, by the positions of their columns. `columns` are those of the old row."""
+        """The new values, by column ordinal. `columns` are the old row's columns."""
         values: dict[int, Expression] = {}
         in_parts: set[int] = set()
         """The columns that are assigned piece by piece, through subscripts."""
@@ -275,8 +275,8 @@ class ChangePlanner:
         if element is not None and len(subscripts) == 1 and not first.is_slice and first.low is not None:
             array = column.type.base
             function = Function("array_set", (array, element.base, INTEGER), array, with_element, strict=False)
-            place = binder.of_type(first.low, INTEGER, "a subscript", CastLevel.ASSIGNMENT)
-            return Call(function, (before, binder.assigned(value, element, column.name), place))
+            subscript = binder.of_type(first.low, INTEGER, "a subscript", CastLevel.ASSIGNMENT)
+            return Call(function, (before, binder.assigned(value, element, column.name), subscript))
         if column.type is not JSONB:
             raise FeatureNotSupportedError(
                 "only parts of a JSONB and elements of a one-dimensional array can be assigned", position=name.position
@@ -316,7 +316,7 @@ class ChangePlanner:
         if where is not None:
             binder = self._queries.binder(scope, "WHERE")
             condition = binder.condition(where, "WHERE")
-            node = plan.Filter(applied(node, binder.take_pending()), condition)
+            node = plan.Filter(with_subqueries(node, binder.take_pending()), condition)
         return _ChangedRows(node, scan, scope, others)
 
     # --- RETURNING ----------------------------------------------------------------------------------------------------
@@ -344,7 +344,7 @@ def _reads_columns(statement: ast.Update | ast.Delete) -> bool:
 
 
 def _target_columns(table: Table, names: tuple[ast.Identifier, ...] | None) -> tuple[int, ...]:
-    """The positions of the columns for the values of an INSERT."""
+    """The ordinals of the columns for the values of an INSERT."""
     if names is None:
         return tuple(range(len(table.columns)))
     targets: list[int] = []
@@ -373,9 +373,7 @@ def _source(named: ast.NamedTable, table: Table, columns: tuple[PlanColumn, ...]
 
 
 def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:
-    """The position of a column that an UPDATE assigns to. `known` contains the columns that already have a
-    new value.
-    """
+    """The ordinal of a column that an UPDATE assigns to. `known` holds the columns already assigned."""
     target = find_column(table, name.name, name.position)
     if target in known:
         raise SqlSyntaxError(f'multiple assignments to same column "{name.name}"', position=name.position)
@@ -402,8 +400,8 @@ def _refuse_generated(column: Column, statement: ast.Insert, position: int) -> N
 
 
 def _with_generated(table: Table, assigned: Iterable[int]) -> set[int]:
-    """The positions of the assigned columns, and of the generated ones, which can change with them."""
-    return {*assigned, *(position for position, column in enumerate(table.columns) if column.generated is not None)}
+    """The ordinals of the assigned columns, and of the generated ones, which can change with them."""
+    return {*assigned, *(ordinal for ordinal, column in enumerate(table.columns) if column.generated is not None)}
 
 
 def _always(column: Column) -> str:

@@ -35,7 +35,7 @@ from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, resolve_type
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.subqueries import Pending, applied
+from mynode.sql.binding.subqueries import Pending, with_subqueries
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import system_table
@@ -170,7 +170,9 @@ class FromPlanner:
         arguments = tuple(tuple(map(_all_outer, call.arguments)) for call in calls)
         node: plan.QueryNode = plan.FunctionRows(functions, arguments, tuple(columns), reference.with_ordinality)
         if pending:  # Sub-queries in the arguments must run first.
-            results = applied(plan.ValueRows(((),), ()), [subquery.with_operands(_all_outer) for subquery in pending])
+            results = with_subqueries(
+                plan.ValueRows(((),), ()), [subquery.with_operands(_all_outer) for subquery in pending]
+            )
             joined = plan.LookupJoin(plan.JoinKind.INNER, results, node)
             node = plan.Project(joined, tuple(map(ColumnValue, columns)), tuple(columns))
         if any(call.type.fields for call in calls):
@@ -229,8 +231,8 @@ class FromPlanner:
             columns = called(scan.table_columns, name, reference.columns)
         else:
             columns = self._as_bound(scan, bound, name, reference)
-        places = () if table.primary_key is None else table.primary_key.columns
-        key = tuple(scan.table_columns[place] for place in places)
+        ordinals = () if table.primary_key is None else table.primary_key.columns
+        key = tuple(scan.table_columns[ordinal] for ordinal in ordinals)
         full_name = qualified(table.schema, table.name) if reference.alias is None else None
         return Rows(scan, Scope((Source(name, columns, key, FIRST_ID + table.id, row_key, full_name),)))
 
@@ -413,16 +415,16 @@ def _join_with_subqueries(
     """
     if join.kind in (ast.JoinKind.INNER, ast.JoinKind.CROSS):
         pairs = plan.Join(plan.JoinKind.INNER, left, right, None)
-        return plan.Filter(applied(pairs, pending), condition)
+        return plan.Filter(with_subqueries(pairs, pending), condition)
     if join.kind is ast.JoinKind.RIGHT:
         left, right = right, left
     kind = plan.JoinKind.FULL if join.kind is ast.JoinKind.FULL else plan.JoinKind.LEFT
     while pending:
         needed = pending[0].needs()
         if not needed & set(left.columns):
-            right = applied(right, pending[:1])
+            right = with_subqueries(right, pending[:1])
         elif not needed & set(right.columns):
-            left = applied(left, pending[:1])
+            left = with_subqueries(left, pending[:1])
         else:
             break
         pending = pending[1:]
@@ -433,7 +435,9 @@ def _join_with_subqueries(
             "a sub-query in a FULL JOIN condition can use columns of one side only", position=join.position
         )
     known = frozenset(left.columns)
-    right = applied(right, [subquery.with_operands(lambda operand: as_outer(operand, known)) for subquery in pending])
+    right = with_subqueries(
+        right, [subquery.with_operands(lambda operand: as_outer(operand, known)) for subquery in pending]
+    )
     return plan.LookupJoin(kind, left, plan.Filter(right, as_outer(condition, known)))
 
 

@@ -61,7 +61,7 @@ def with_determined(
     Args:
         sets: the numbers of the keys in each grouping set, if there are several. All must contain the primary key.
     """
-    always = [key for place, key in enumerate(keys) if all(place in members for members in sets)]
+    always = [key for ordinal, key in enumerate(keys) if all(ordinal in members for members in sets)]
     grouped = {key.column for key in always if isinstance(key, ColumnValue)}
     used = dict.fromkeys(column for column, _ in binder.bare_columns)
     determined = tuple(
@@ -79,7 +79,7 @@ def _keys_of_sets(keys: Sequence[Expression], sets: Sequence[Set[int]]) -> tuple
     """The keys of each grouping set, with NULL for those that are not in it, and with the number of the set."""
     return tuple(
         (
-            *(key if place in members else Constant(None, key.type) for place, key in enumerate(keys)),
+            *(key if ordinal in members else Constant(None, key.type) for ordinal, key in enumerate(keys)),
             Constant(number, INTEGER),
         )
         for number, members in enumerate(sets, 1)
@@ -159,8 +159,8 @@ class Grouping:
         """`GROUPING(a, b)`: a bit for each argument, 1 if the row's grouping set does not contain it."""
         if any(argument not in self._keys for argument in call.arguments):
             raise wrong_grouping(self._groupings[call])
-        places = [self._keys.index(argument) for argument in call.arguments]
-        bits = tuple(int("".join("01"[place not in members] for place in places), 2) for members in self._sets)
+        ordinals = [self._keys.index(argument) for argument in call.arguments]
+        bits = tuple(int("".join("01"[ordinal not in members] for ordinal in ordinals), 2) for members in self._sets)
         if not bits:
             return Constant(0, INTEGER)
         return Call(subscript(INTEGERS, 1), (Constant(bits, INTEGERS), ColumnValue(self._set)))

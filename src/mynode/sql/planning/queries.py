@@ -35,7 +35,7 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.open_types import settled
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.subqueries import EachRow, Pending, applied, limited, parted, value_rows
+from mynode.sql.binding.subqueries import EachRow, Pending, limited, parted, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.window_calls import Windows
 from mynode.sql.plan.expressions import (
@@ -123,7 +123,7 @@ class QueryPlanner:
         outputs = [Output(column.name, ColumnValue(column)) for column in node.columns]
         keys = self._sort_keys(query.order_by, outputs, binder)
         pending = binder.take_pending()
-        ordered = self._limited(plan.Sort(applied(node, pending), keys) if keys else node, query, keys)
+        ordered = self._limited(plan.Sort(with_subqueries(node, pending), keys) if keys else node, query, keys)
         return self._projected(ordered, outputs) if pending else ordered
 
     # --- WITH ---------------------------------------------------------------------------------------------------------
@@ -239,7 +239,7 @@ class QueryPlanner:
         if select.where is not None:
             binder = self.binder(scope, "WHERE")
             condition = binder.condition(select.where, "WHERE")
-            node = plan.Filter(applied(node, binder.take_pending()), condition)
+            node = plan.Filter(with_subqueries(node, binder.take_pending()), condition)
         scope = scope.with_nulls() if select.grouping_sets else scope
         # All other clauses are bound before the aggregation is planned, because each of them can contain aggregates.
         binder = self.binder(scope, None)
@@ -250,7 +250,7 @@ class QueryPlanner:
         items = [grouped_by(item, outputs, scope, group_binder) for item in select.group_by]
         group_keys = tuple(dict.fromkeys(items))
         sets: Sequence[Set[int]] = [
-            {group_keys.index(items[place]) for place in members} for members in select.grouping_sets
+            {group_keys.index(items[ordinal]) for ordinal in members} for members in select.grouping_sets
         ]
         pending += group_binder.take_pending()
         having = None
@@ -275,12 +275,12 @@ class QueryPlanner:
             group_keys, sets = with_determined(group_keys, sets, scope, binder)
             needed, rest = parted(pending, columns_of(chain(group_keys, *map(children, calls))))
             grouping = Grouping(group_keys, calls, self._ids, binder, sets)
-            node = grouping.node(applied(node, needed))
+            node = grouping.node(with_subqueries(node, needed))
             chosen = replace(chosen, pending=rest).changed(grouping.of_group, grouping.of_subquery)
             if having is not None:
                 having = grouping.of_group(having)
                 needed, rest = parted(chosen.pending, columns_of([having]))
-                node, chosen = plan.Filter(applied(node, needed), having), replace(chosen, pending=rest)
+                node, chosen = plan.Filter(with_subqueries(node, needed), having), replace(chosen, pending=rest)
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
         return self._selected(*self._windowed(node, chosen, query), select, query)
@@ -292,7 +292,7 @@ class QueryPlanner:
             return node, chosen
         refuse_functions(query, "window")
         needed, rest = parted(chosen.pending, columns_of(calls))
-        node, with_results = windowed(applied(node, needed), calls, self._ids)
+        node, with_results = windowed(with_subqueries(node, needed), calls, self._ids)
         return node, replace(chosen, pending=rest).changed(
             with_results, lambda subquery: subquery.with_operands(with_results)
         )
@@ -320,21 +320,21 @@ class QueryPlanner:
         deciding = parted(pending, columns_of([*distinct_on, *(key.value for key in keys)]))[0] if distinct_on else ()
         if not (distinct_on and keys) or any(each.column in returning_rows for each in deciding):
             needed, pending = parted(pending, returning_rows)
-            node = applied(node, needed)
+            node = with_subqueries(node, needed)
         if select.distinct and not distinct_on:
-            return self._distinct(applied(node, pending), outputs, keys, query)
+            return self._distinct(with_subqueries(node, pending), outputs, keys, query)
         if not distinct_on and any(is_volatile(key.value) for key in keys):
-            return self._sorted_output(applied(node, pending), outputs, keys, query)
+            return self._sorted_output(with_subqueries(node, pending), outputs, keys, query)
         if keys:
             needed, pending = parted(pending, columns_of(key.value for key in keys))
-            node = plan.Sort(applied(node, needed), keys)
+            node = plan.Sort(with_subqueries(node, needed), keys)
         if distinct_on:
             _check_order(distinct_on, keys, query)
             needed, pending = parted(pending, columns_of(distinct_on))
-            node = plan.FirstOfEach(applied(node, needed), tuple(distinct_on))
+            node = plan.FirstOfEach(with_subqueries(node, needed), tuple(distinct_on))
             needed, pending = parted(pending, returning_rows)
-            node = applied(node, needed)
-        return self._projected(applied(self._limited(node, query, keys), pending), outputs)
+            node = with_subqueries(node, needed)
+        return self._projected(with_subqueries(self._limited(node, query, keys), pending), outputs)
 
     def _distinct(
         self, node: plan.QueryNode, outputs: Sequence[Output], keys: Sequence[plan.SortKey], query: ast.Query

@@ -28,7 +28,7 @@ from mynode.sql.functions.series import returning
 from mynode.sql.plan.expressions import OuterValue, PlanColumn
 from mynode.sql.plan.parts import nodes
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.references import Place, named_tables
+from mynode.sql.syntax.references import Nesting, named_tables
 from mynode.values.types import RECORD, Row, Value
 
 _Common = TypeVar("_Common", ast.CommonTable, ast.CommonTable | ast.CommonChange)
@@ -91,7 +91,7 @@ def _names(table: ast.CommonTable | ast.CommonChange) -> dict[str, None]:
         named = named_tables(table.query)
     else:
         named = (reference for reference in named_tables(table.change) if reference[0] is not table.change.table)
-    return {one.table.name: None for one, _ in named if one.table.schema is None}
+    return {reference.table.name: None for reference, _ in named if reference.table.schema is None}
 
 
 def refuse_recursive_change(table: ast.CommonChange) -> None:
@@ -120,22 +120,24 @@ def recursive_terms(table: ast.CommonTable) -> ast.SetOperation | None:
     *before, recursive = body.operands
     first = before[0] if len(before) == 1 else replace(body, operands=tuple(before))
     for common in query.common_tables:
-        _check_references(table, common.query, Place.SUBQUERY)
-    _check_references(table, first, Place.FIRST_TERM)
-    _check_references(table, recursive, Place.PLAIN)
+        _check_references(table, common.query, Nesting.SUBQUERY)
+    _check_references(table, first, Nesting.FIRST_TERM)
+    _check_references(table, recursive, Nesting.PLAIN)
     _check_tail(query)
     return replace(body, operands=(first, recursive))
 
 
-def _check_references(table: ast.CommonTable, term: ast.Query | ast.QueryBody, place: Place) -> None:
+def _check_references(table: ast.CommonTable, term: ast.Query | ast.QueryBody, nesting: Nesting) -> None:
     found = [
-        reference for reference in named_tables(term, place) if reference[0].table == ast.TableName(None, table.name, 0)
+        reference
+        for reference in named_tables(term, nesting)
+        if reference[0].table == ast.TableName(None, table.name, 0)
     ]
-    found.sort(key=lambda one: one[0].position)
+    found.sort(key=lambda pair: pair[0].position)
     for number, (reference, where) in enumerate(found):
-        if number == 0 and where is Place.PLAIN:
+        if number == 0 and where is Nesting.PLAIN:
             continue
-        wrong = "more than once" if where is Place.PLAIN else f"within {where.value}"
+        wrong = "more than once" if where is Nesting.PLAIN else f"within {where.value}"
         raise InvalidRecursionError(
             f'recursive reference to query "{table.name}" must not appear {wrong}', position=reference.position
         )

@@ -26,10 +26,10 @@ def of_update(table: Table, assigned: Collection[int], tables: TableNames, ids: 
     """The foreign keys to check when these columns change; None if they are not part of any.
 
     Args:
-        assigned: the positions of the columns.
+        assigned: the ordinals of the columns.
     """
-    refers = any(position in assigned for key in table.foreign_keys for position in key.columns)
-    names = {table.columns[position].name for position in assigned}
+    refers = any(ordinal in assigned for key in table.foreign_keys for ordinal in key.columns)
+    names = {table.columns[ordinal].name for ordinal in assigned}
     children = [tables.known(name) for name in table.referenced_by]
     is_referred_to = any(
         key.table == table.key and not names.isdisjoint(key.referenced)

@@ -108,8 +108,8 @@ def _check(name: ast.Identifier, what: str, taken: Sequence[str]) -> None:
 
 
 def _columns(given: Sequence[ast.Identifier], what: str, names: Sequence[str]) -> tuple[ast.Expression, ...]:
-    for place, column in enumerate(given):
-        if column in given[:place]:
+    for ordinal, column in enumerate(given):
+        if column in given[:ordinal]:
             raise DuplicateColumnError(
                 f'{what} column "{column.name}" specified more than once', position=column.position
             )

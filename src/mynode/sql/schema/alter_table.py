@@ -20,7 +20,7 @@ from mynode.base.sql_errors import (
     UndefinedObjectError,
 )
 from mynode.relation.names import RelationKey
-from mynode.relation.references import unique_positions
+from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import (
     NO_ID,
@@ -59,7 +59,7 @@ from mynode.sql.schema.sequences import (
     with_sequences,
     without_defaults,
 )
-from mynode.sql.schema.tables import define_check, define_column, key_positions
+from mynode.sql.schema.tables import define_check, define_column, key_ordinals
 from mynode.sql.schema.views import needs_key, still_needed, uses_column
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -149,15 +149,15 @@ class _Alteration:
         values: dict[int, Expression] = dict(zip(slots, map(ColumnValue, self._columns_before), strict=True))
         values |= self._missing | self._values
         numbered = tuple(
-            place
-            for place, column in enumerate(self._table.columns)
+            ordinal
+            for ordinal, column in enumerate(self._table.columns)
             if column.identity and column.slot in self._missing
         )
         return plan.Rewrite(
             self._columns_before,
             tuple(
-                Constant(None, column.type) if place in numbered else values[column.slot]
-                for place, column in enumerate(self._table.columns)
+                Constant(None, column.type) if ordinal in numbered else values[column.slot]
+                for ordinal, column in enumerate(self._table.columns)
             ),
             numbered,
         )
@@ -207,7 +207,7 @@ class _Alteration:
 
     def _add_column(self, action: ast.AddColumn) -> None:
         table, definition = self._table, action.column
-        if table.position_of(definition.name) is not None:
+        if table.ordinal_of(definition.name) is not None:
             message = f'column "{definition.name}" of relation "{table.name}" already exists'
             if action.if_not_exists:
                 self._tables.skip(message, DuplicateColumnError.sqlstate)
@@ -232,7 +232,7 @@ class _Alteration:
 
     def _drop_column(self, action: ast.DropColumn) -> None:
         table, name = self._table, action.column.name
-        dropped = table.position_of(name)
+        dropped = table.ordinal_of(name)
         if dropped is None:
             error = self._undefined_column(action.column)
             if action.if_exists:
@@ -251,14 +251,18 @@ class _Alteration:
             lambda key: name in key.referenced, f"column {name} of table {shown(table.key)}", cascade=action.cascade
         )
         slot = table.columns[dropped].slot
-        owned = [one for one in owned_by((table.key,), self._tables.catalog) if one.belongs_to == (table.key, slot)]
+        owned = [
+            sequence
+            for sequence in owned_by((table.key,), self._tables.catalog)
+            if sequence.belongs_to == (table.key, slot)
+        ]
         self._dropped_sequences += owned
         for altered in without_defaults(owned, (table.key,), self._tables, cascade=action.cascade):
             self._others[altered.key] = altered
         table = self._table
 
-        def moved(position: int) -> int:
-            return position - (position > dropped)
+        def moved(ordinal: int) -> int:
+            return ordinal - (ordinal > dropped)
 
         columns = self._ids.of_table(table, table.name)
         kept_checks = []
@@ -283,7 +287,7 @@ class _Alteration:
             indexes=tuple(
                 replace(
                     index,
-                    columns=tuple(replace(column, position=moved(column.position)) for column in index.columns),
+                    columns=tuple(replace(column, ordinal=moved(column.ordinal)) for column in index.columns),
                     included=tuple(map(moved, index.included)),
                 )
                 for index in table.indexes
@@ -291,9 +295,9 @@ class _Alteration:
             ),
         )
 
-    def _drop_generated(self, position: int, action: ast.DropColumn) -> None:
+    def _drop_generated(self, ordinal: int, action: ast.DropColumn) -> None:
         """Drop the generated columns that use a dropped one. Raises `DependentObjectsError` without CASCADE."""
-        dependent = [column.name for column in generated_from(self._table, position)]
+        dependent = [column.name for column in generated_from(self._table, ordinal)]
         table = shown(self._table.key)
         what = f"column {action.column.name} of table {table}"
         if dependent and not action.cascade:
@@ -303,42 +307,42 @@ class _Alteration:
             self._drop_column(replace(action, column=replace(action.column, name=name)))
 
     def _drop_expression(self, action: ast.DropExpression) -> None:
-        position = self._position(action.column)
-        self._change_column(position, without_expression(self._table, position, action, self._tables))
+        ordinal = self._ordinal(action.column)
+        self._change_column(ordinal, without_expression(self._table, ordinal, action, self._tables))
 
     def _set_default(self, action: ast.SetDefault) -> None:
-        position = self._position(action.column)
-        column = self._table.columns[position]
+        ordinal = self._ordinal(action.column)
+        column = self._table.columns[ordinal]
         self._refuse_identity(column, action.column)
         refuse_default(self._table, column, action)
         if action.default is None:
-            self._change_column(position, replace(column, default=None, identity=None, sequence=None))
+            self._change_column(ordinal, replace(column, default=None, identity=None, sequence=None))
             return
         bind_default(action.default.expression, column.type, column.name, self._ids)
-        self._change_column(position, with_default(column, action.default, self._tables))
+        self._change_column(ordinal, with_default(column, action.default, self._tables))
 
     def _set_not_null(self, action: ast.SetNotNull) -> None:
-        position = self._position(action.column)
-        column, key = self._table.columns[position], self._table.primary_key
-        if not action.not_null and key is not None and position in key.columns:
+        ordinal = self._ordinal(action.column)
+        column, key = self._table.columns[ordinal], self._table.primary_key
+        if not action.not_null and key is not None and ordinal in key.columns:
             raise InvalidTableDefinitionError(
                 f'column "{column.name}" is in a primary key', position=action.column.position
             )
         if not action.not_null:
             self._refuse_identity(column, action.column)
-        self._change_column(position, replace(column, not_null=action.not_null))
+        self._change_column(ordinal, replace(column, not_null=action.not_null))
         if action.not_null:
             self._not_null.append(column.name)
 
     def _set_identity(self, action: ast.SetIdentity) -> None:
         """Existing rows keep their values, and a new identity begins with 1, as in PostgreSQL: `setval` can follow."""
-        position = self._position(action.column)
-        column = self._table.columns[position]
+        ordinal = self._ordinal(action.column)
+        column = self._table.columns[ordinal]
         what = f'column "{column.name}" of relation "{self._table.name}"'
         if action.is_new:
             check_new_identity(column, what, action.column.position)
             column = replace(column, identity=action.identity)
-            self._change_column(position, numbered(self._table, column, action.options, self._tables, set()))
+            self._change_column(ordinal, numbered(self._table, column, action.options, self._tables, set()))
         elif column.identity in (None, Identity.SERIAL):
             if not action.if_exists:
                 raise InvalidTableDefinitionError(f"{what} is not an identity column", position=action.column.position)
@@ -347,19 +351,19 @@ class _Alteration:
             raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
         elif action.identity is None:
             self._dropped_sequences += [] if column.sequence is None else [column.sequence]
-            self._change_column(position, replace(column, identity=None, sequence=None))
+            self._change_column(ordinal, replace(column, identity=None, sequence=None))
         else:
-            self._change_column(position, replace(column, identity=action.identity))
+            self._change_column(ordinal, replace(column, identity=action.identity))
 
     def _set_type(self, action: ast.SetType) -> None:
-        position = self._position(action.column)
-        column = self._table.columns[position]
+        ordinal = self._ordinal(action.column)
+        column = self._table.columns[ordinal]
         refuse_viewed(column, self._before, self._tables.catalog, action.column.position)
-        refuse_type_change(self._table, position, action)
+        refuse_type_change(self._table, ordinal, action)
         changed = with_type(column, action, self._ids)
         self._checks += [changed.domain.name] if changed.domain else []
         if action.using is None and is_widening(column.type, changed.type):
-            self._change_column(position, changed)
+            self._change_column(ordinal, changed)
             return
         before = [column.slot for column in self._before.columns]
         values = dict(zip(before, self._columns_before, strict=True))
@@ -367,22 +371,22 @@ class _Alteration:
         self._values[column.slot] = converted(
             value, action, changed, self._before.name, self._columns_before, self._ids
         )
-        self._foreign_keys += self._references_of(position, changed, action.column.position)
+        self._foreign_keys += self._references_of(ordinal, changed, action.column.position)
         self._checks += [check.name for check in self._table.checks]
-        self._change_column(position, changed)
+        self._change_column(ordinal, changed)
         self._rewrites = True
 
-    def _references_of(self, position: int, changed: Column, at: int) -> Iterator[str]:
+    def _references_of(self, ordinal: int, changed: Column, at: int) -> Iterator[str]:
         """The names of the table's foreign keys that must be checked when a column changes its type.
 
         Raises `DatatypeMismatchError` if the new type does not fit, and `FeatureNotSupportedError` if other tables
         refer to the column.
         """
-        name = self._table.columns[position].name
+        name = self._table.columns[ordinal].name
         for key in self._table.foreign_keys:
-            if position in key.columns:
+            if ordinal in key.columns:
                 parent = self._table if key.table == self._table.key else self._tables.known(key.table)
-                other = parent.position_of(key.referenced[key.columns.index(position)])
+                other = parent.ordinal_of(key.referenced[key.columns.index(ordinal)])
                 if other is not None and not holds_the_same(parent.columns[other].type, changed.type):
                     raise incompatible(key.name, changed, parent.columns[other], at)
                 yield key.name
@@ -401,8 +405,8 @@ class _Alteration:
 
     def _rename_column(self, action: ast.RenameColumn) -> None:
         table, old, new = self._table, action.column.name, action.new_name.name
-        position = self._position(action.column)
-        if table.position_of(new) is not None:
+        ordinal = self._ordinal(action.column)
+        if table.ordinal_of(new) is not None:
             raise DuplicateColumnError(
                 f'column "{new}" of relation "{table.name}" already exists', position=action.new_name.position
             )
@@ -415,7 +419,7 @@ class _Alteration:
 
         self._change_references(renamed)
         self._table = change_expressions(self._table, lambda text: rename_column(text, old, new))
-        self._change_column(position, replace(self._table.columns[position], name=new))
+        self._change_column(ordinal, replace(self._table.columns[ordinal], name=new))
 
     # --- constraints --------------------------------------------------------------------------------------------------
 
@@ -461,14 +465,14 @@ class _Alteration:
             raise InvalidTableDefinitionError(
                 f'multiple primary keys for table "{table.name}" are not allowed', position=constraint.position
             )
-        positions = key_positions(constraint, {column.name: place for place, column in enumerate(table.columns)})
-        for position in positions:
-            self._change_column(position, replace(self._table.columns[position], not_null=True))
-            self._not_null.append(table.columns[position].name)
+        ordinals = key_ordinals(constraint, {column.name: number for number, column in enumerate(table.columns)})
+        for ordinal in ordinals:
+            self._change_column(ordinal, replace(self._table.columns[ordinal], not_null=True))
+            self._not_null.append(table.columns[ordinal].name)
         name = constraint.name or default_name(table.name, (), "pkey")
         if self._is_taken(name):
             raise DuplicateTableError(f'relation "{name}" already exists', position=constraint.position)
-        self._table = replace(self._table, primary_key=PrimaryKey(name, positions))
+        self._table = replace(self._table, primary_key=PrimaryKey(name, ordinals))
         self._rewrites = True
 
     def _drop_constraint(self, action: ast.DropConstraint) -> None:
@@ -482,7 +486,7 @@ class _Alteration:
                     return replace(table, primary_key=None)
                 return replace(table, indexes=tuple(index for index in table.indexes if index.name != name))
 
-            left = [{table.columns[position].name for position in key} for key in unique_positions(without(table))]
+            left = [{table.columns[ordinal].name for ordinal in key} for key in unique_ordinals(without(table))]
             what = f"constraint {name} on table {shown(table.key)}"
             self._drop_references(lambda key: set(key.referenced) not in left, what, cascade=action.cascade)
             if is_key:
@@ -530,11 +534,11 @@ class _Alteration:
 
     # --- shared parts -------------------------------------------------------------------------------------------------
 
-    def _position(self, name: ast.Identifier) -> int:
-        position = self._table.position_of(name.name)
-        if position is None:
+    def _ordinal(self, name: ast.Identifier) -> int:
+        ordinal = self._table.ordinal_of(name.name)
+        if ordinal is None:
             raise self._undefined_column(name)
-        return position
+        return ordinal
 
     def _undefined_column(self, name: ast.Identifier) -> UndefinedColumnError:
         return UndefinedColumnError(
@@ -547,9 +551,9 @@ class _Alteration:
                 f'column "{column.name}" of relation "{self._table.name}" is an identity column', position=name.position
             )
 
-    def _change_column(self, position: int, column: Column) -> None:
+    def _change_column(self, ordinal: int, column: Column) -> None:
         columns = self._table.columns
-        self._table = replace(self._table, columns=(*columns[:position], column, *columns[position + 1 :]))
+        self._table = replace(self._table, columns=(*columns[:ordinal], column, *columns[ordinal + 1 :]))
 
     def _change_references(self, change: Callable[[ForeignKey, Table], ForeignKey | None]) -> None:
         """Change all foreign keys that refer to the table. `change` returns None to drop a foreign key."""

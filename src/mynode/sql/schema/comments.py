@@ -57,8 +57,8 @@ def _commented(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
         return plan.CommentOn(replace(table, comment=text))
     if statement.kind is ast.Commented.COLUMN:
         columns = list(table.columns)
-        position = find_column(table, statement.part.name, statement.part.position)
-        columns[position] = replace(columns[position], comment=text)
+        ordinal = find_column(table, statement.part.name, statement.part.position)
+        columns[ordinal] = replace(columns[ordinal], comment=text)
         return plan.CommentOn(replace(table, columns=tuple(columns)))
     return plan.CommentOn(_on_constraint(table, statement.part, text))
 

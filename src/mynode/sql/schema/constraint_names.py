@@ -17,7 +17,7 @@ def default_name(table_name: str, column_names: Sequence[str], ending: str) -> s
     parts = [part.encode() for part in (table_name, "_".join(column_names)) if part]
     room = MAX_IDENTIFIER_BYTES - len(ending) - len(parts)
     while sum(map(len, parts)) > room:
-        longest = max(reversed(range(len(parts))), key=lambda place: len(parts[place]))
+        longest = max(reversed(range(len(parts))), key=lambda ordinal: len(parts[ordinal]))
         parts[longest] = parts[longest][:-1]
     return "_".join([*(part.decode(errors="ignore") for part in parts), ending])  # drops half a character at the end
 

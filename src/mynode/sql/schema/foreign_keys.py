@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     UndefinedObjectError,
 )
 from mynode.relation.names import is_temporary
-from mynode.relation.references import unique_positions
+from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import REFERENCES
 from mynode.relation.schema import Column, ForeignKey, OnCommit, ReferentialAction, Table
 from mynode.sql.binding.names import TableNames
@@ -57,27 +57,27 @@ def define_foreign_key(
     _check_lifetimes(table, parent, constraint.position)
     # PostgreSQL also lets one column refer to several columns, but their updates could not cascade to it.
     may_repeat = constraint.on_update is not ReferentialAction.CASCADE
-    columns = _positions(table, constraint.columns, may_repeat=may_repeat)
+    columns = _ordinals(table, constraint.columns, may_repeat=may_repeat)
     referenced = _referenced(constraint, parent)
     if len(columns) != len(referenced):
         raise InvalidForeignKeyError(
             "number of referencing and referenced columns for foreign key disagree", position=constraint.position
         )
-    if not any(sorted(unique) == sorted(referenced) for unique in unique_positions(parent)):
+    if not any(sorted(unique) == sorted(referenced) for unique in unique_ordinals(parent)):
         raise InvalidForeignKeyError(
             f'there is no unique constraint matching given keys for referenced table "{parent.name}"',
             position=constraint.position,
         )
-    names = [table.columns[position].name for position in columns]
+    names = [table.columns[ordinal].name for ordinal in columns]
     defaults = default_names(table.name, names, "fkey")
     name = constraint.name or next(name for name in defaults if name not in taken)
     for own, other in zip(columns, referenced, strict=True):
         left, right = table.columns[own], parent.columns[other]
         if not holds_the_same(left.type, right.type):
             raise incompatible(name, left, right, constraint.position)
-    referenced_names = tuple(parent.columns[position].name for position in referenced)
+    referenced_names = tuple(parent.columns[ordinal].name for ordinal in referenced)
     actions = constraint.on_delete, constraint.on_update
-    if any(table.columns[position].generated is not None for position in columns):
+    if any(table.columns[ordinal].generated is not None for ordinal in columns):
         _refuse_changes(constraint)
     return ForeignKey(
         *(name, columns, parent.key, referenced_names, *actions),
@@ -128,7 +128,7 @@ def incompatible(name: str, referring: Column, referenced: Column, position: int
 
 def _referenced(constraint: ast.ForeignKey, parent: Table) -> tuple[int, ...]:
     if constraint.referenced:
-        return _positions(parent, constraint.referenced)
+        return _ordinals(parent, constraint.referenced)
     if parent.primary_key is None:
         raise UndefinedObjectError(
             f'there is no primary key for referenced table "{parent.name}"', position=constraint.table.position
@@ -136,17 +136,17 @@ def _referenced(constraint: ast.ForeignKey, parent: Table) -> tuple[int, ...]:
     return parent.primary_key.columns
 
 
-def _positions(table: Table, columns: Sequence[ast.Identifier], *, may_repeat: bool = False) -> tuple[int, ...]:
-    positions: list[int] = []
+def _ordinals(table: Table, columns: Sequence[ast.Identifier], *, may_repeat: bool = False) -> tuple[int, ...]:
+    ordinals: list[int] = []
     for column in columns:
-        position = table.position_of(column.name)
-        if position is None:
+        ordinal = table.ordinal_of(column.name)
+        if ordinal is None:
             raise UndefinedColumnError(
                 f'column "{column.name}" referenced in foreign key constraint does not exist', position=column.position
             )
-        if position in positions and not may_repeat:
+        if ordinal in ordinals and not may_repeat:
             raise DuplicateColumnError(
                 f'column "{column.name}" appears twice in foreign key constraint', position=column.position
             )
-        positions.append(position)
-    return tuple(positions)
+        ordinals.append(ordinal)
+    return tuple(ordinals)

@@ -34,32 +34,32 @@ def check_generated(definition: ast.ColumnDefinition, table: Table, ids: ColumnI
         "generation expression is not immutable",
         lambda node: bind_generated(node, column, table, row, ids),
     )
-    for position in columns_in(column.generated, table):
-        if table.columns[position].generated is not None:
+    for ordinal in columns_in(column.generated, table):
+        if table.columns[ordinal].generated is not None:
             raise InvalidObjectDefinitionError(
-                f'cannot use generated column "{table.columns[position].name}" in column generation expression',
+                f'cannot use generated column "{table.columns[ordinal].name}" in column generation expression',
                 detail="A generated column cannot reference another generated column.",
                 position=definition.generated.expression.position,
             )
 
 
-def generated_from(table: Table, position: int) -> Iterator[Column]:
-    """The generated columns that are computed from the column at this position."""
+def generated_from(table: Table, ordinal: int) -> Iterator[Column]:
+    """The generated columns that are computed from the column at this ordinal."""
     for column in table.columns:
-        if column.generated is not None and position in columns_in(column.generated, table):
+        if column.generated is not None and ordinal in columns_in(column.generated, table):
             yield column
 
 
-def refuse_type_change(table: Table, position: int, action: ast.SetType) -> None:
+def refuse_type_change(table: Table, ordinal: int, action: ast.SetType) -> None:
     """Raises `FeatureNotSupportedError` if a generated column uses the column, as in PostgreSQL."""
-    name = table.columns[position].name
-    if table.columns[position].generated is not None and action.using is not None:
+    name = table.columns[ordinal].name
+    if table.columns[ordinal].generated is not None and action.using is not None:
         raise SqlSyntaxError(
             "cannot specify USING when altering type of generated column",
             detail=f'Column "{name}" is a generated column.',
             position=action.column.position,
         )
-    for column in generated_from(table, position):
+    for column in generated_from(table, ordinal):
         raise FeatureNotSupportedError(
             "cannot alter type of a column used by a generated column",
             detail=f'Column "{name}" is used by generated column "{column.name}".',
@@ -78,9 +78,9 @@ def refuse_default(table: Table, column: Column, action: ast.SetDefault) -> None
         )
 
 
-def without_expression(table: Table, position: int, action: ast.DropExpression, tables: TableNames) -> Column:
+def without_expression(table: Table, ordinal: int, action: ast.DropExpression, tables: TableNames) -> Column:
     """Make a generated column ordinary, keeping its values. Raises `InvalidTableDefinitionError` if not generated."""
-    column = table.columns[position]
+    column = table.columns[ordinal]
     if column.generated is None:
         message = f'column "{column.name}" of relation "{table.name}" is not a stored generated column'
         if not action.if_exists:

@@ -21,7 +21,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.index_build import unfinished
 from mynode.relation.names import RelationKey
-from mynode.relation.references import unique_positions
+from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
@@ -34,6 +34,7 @@ from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColum
 from mynode.sql.plan.result import Notice
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.renaming import without_table
+from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.values.types import is_stored
 
@@ -60,7 +61,7 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
     is_taken = partial(tables.is_taken, table.schema)
     row = ColumnIds().of_table(table, table.name)
     columns = tuple(_key_column(table, column, row) for column in statement.columns)
-    included = tuple(_position(table, column) for column in statement.included)
+    included = tuple(_ordinal(table, column) for column in statement.included)
     _check_count(len(columns) + len(included), statement.position)
     condition = None
     if statement.where is not None:
@@ -89,7 +90,7 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
 def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> KeyColumn:
     nulls_first = column.descending if column.nulls_first is None else column.nulls_first
     if isinstance(column.value, ast.Identifier):
-        return KeyColumn(_position(table, column.value), column.descending, nulls_first)
+        return KeyColumn(_ordinal(table, column.value), column.descending, nulls_first)
     bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row))
     if isinstance(bound, ColumnValue):  # only parentheses around a column
         return KeyColumn(row.index(bound.column), column.descending, nulls_first)
@@ -98,11 +99,11 @@ def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]
     return KeyColumn(EXPRESSION, column.descending, nulls_first, without_table(column.value.text))
 
 
-def _position(table: Table, column: ast.Identifier) -> int:
-    position = table.position_of(column.name)
-    if position is None:
+def _ordinal(table: Table, column: ast.Identifier) -> int:
+    ordinal = table.ordinal_of(column.name)
+    if ordinal is None:
         raise UndefinedColumnError(f'column "{column.name}" does not exist', position=column.position)
-    return position
+    return ordinal
 
 
 def immutable(stored: ast.StoredExpression, message: str, bind: Callable[[ast.Expression], Expression]) -> Expression:
@@ -125,8 +126,8 @@ def immutable(stored: ast.StoredExpression, message: str, bind: Callable[[ast.Ex
 
 
 def columns_of(table: Table, index: Index) -> set[int]:
-    """The positions of all columns that the index uses, including in its expressions and its condition."""
-    used = {column.position for column in index.columns if column.expression is None}
+    """The ordinals of all columns that the index uses, including in its expressions and its condition."""
+    used = {column.ordinal for column in index.columns if column.expression is None}
     return used.union(index.included, *(columns_in(text, table) for text in index.expressions))
 
 
@@ -192,8 +193,8 @@ def _without_references(
     """
     ids = {index for key, index in dropped if key == table.key}
     left = [
-        {table.columns[position].name for position in key}
-        for key in unique_positions(
+        {table.columns[ordinal].name for ordinal in key}
+        for key in unique_ordinals(
             replace(table, indexes=tuple(index for index in table.indexes if index.id not in ids))
         )
     ]
@@ -205,10 +206,8 @@ def _without_references(
         if not statement.cascade:
             index = next(index.name for index in table.indexes if index.id in ids)
             gone = ", ".join(key.name for key in child.foreign_keys if key not in kept)
-            raise DependentObjectsError(
-                f"cannot drop index {index} because other objects depend on it",
-                detail=f"constraint {gone} on table {shown(child.key)} depends on index {index}",
-                hint="Use DROP ... CASCADE to drop the dependent objects too.",
+            raise still_needed(
+                f"index {index}", [f"constraint {gone} on table {shown(child.key)} depends on index {index}"]
             )
         changed[child.key] = replace(child, foreign_keys=kept)
     return changed
@@ -235,7 +234,7 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
         if not isinstance(constraint, ast.Unique):
             continue
         index = unique_index(constraint, table, lambda name: name in taken or tables.is_taken(table.schema, name))
-        columns = tuple(column.position for column in index.columns)
+        columns = tuple(column.ordinal for column in index.columns)
         if constraint.name is not None or columns not in said:
             indexes.append(index)
             taken.add(index.name)
@@ -249,19 +248,19 @@ def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str],
     Args:
         is_taken: tells whether a name is taken.
     """
-    positions: list[int] = []
+    ordinals: list[int] = []
     for column in constraint.columns:
-        position = table.position_of(column.name)
-        if position is None:
+        ordinal = table.ordinal_of(column.name)
+        if ordinal is None:
             raise UndefinedColumnError(f'column "{column.name}" named in key does not exist', position=column.position)
-        if position in positions:
+        if ordinal in ordinals:
             raise DuplicateColumnError(
                 f'column "{column.name}" appears twice in unique constraint', position=column.position
             )
-        positions.append(position)
-    _check_count(len(positions), constraint.position)
-    columns = tuple(map(KeyColumn, positions))
-    defaults = default_names(table.name, [table.columns[position].name for position in positions], _CONSTRAINT)
+        ordinals.append(ordinal)
+    _check_count(len(ordinals), constraint.position)
+    columns = tuple(map(KeyColumn, ordinals))
+    defaults = default_names(table.name, [table.columns[ordinal].name for ordinal in ordinals], _CONSTRAINT)
     for name in defaults if constraint.name is None else (constraint.name,):
         draft = Index(NO_ID, name, columns, is_unique=True, is_constraint=True)
         if not is_taken(name) or unfinished(table, draft) is not None:

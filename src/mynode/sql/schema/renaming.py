@@ -29,7 +29,7 @@ def _rewritten(text: str, name: Callable[[ast.ColumnReference], str | None], *, 
         starts_at_table: whether the new name also replaces the name of the table.
     """
     tokens = list(tokenize(text))
-    at = {token.position: place for place, token in enumerate(tokens)}
+    at = {token.position: ordinal for ordinal, token in enumerate(tokens)}
     replacements: list[tuple[int, int, str]] = []
     for reference in ast.walk(parse_stored_expression(text)):
         if isinstance(reference, ast.ColumnReference) and (new := name(reference)) is not None:

@@ -78,7 +78,7 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
     views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), "table", cascade=True)}
     sequences = {sequence.key: sequence for sequence in owned_by(dropped, catalog)}
-    sequences |= {key: one for key, one in sorted(catalog.sequences.items()) if one.schema in names}
+    sequences |= {key: sequence for key, sequence in sorted(catalog.sequences.items()) if sequence.schema in names}
     altered = without_defaults(sequences.values(), dropped, tables, cascade=True)
     contents = plan.DropTable(tuple(dropped.values()), (), tuple(views.values()), tuple(sequences.values()), altered)
     dependent = list(_dependent(names, contents, catalog))
@@ -99,7 +99,7 @@ def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog
     for table in dropped.tables:
         yield f"table {shown(table.key)}", f"schema {table.schema}"
     for schema in schemas:
-        yield from ((f"type {schema}.{one.name}", f"schema {schema}") for one in catalog.schemas[schema].types)
+        yield from ((f"type {schema}.{type_.name}", f"schema {schema}") for type_ in catalog.schemas[schema].types)
     for sequence in dropped.sequences:
         if sequence.belongs_to is None:
             yield f"sequence {shown(sequence.key)}", f"schema {sequence.schema}"

@@ -27,6 +27,7 @@ from mynode.sql.binding.type_names import for_storing
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.moving import moved
+from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS, SqlType
@@ -68,12 +69,12 @@ def _with_options(
         raise _invalid("INCREMENT must not be zero", options)
     before, now = _usual_bounds(sequence.type, sequence.increment), _usual_bounds(type_, increment)
     bounds = []
-    for place, (word, bound) in enumerate((("minvalue", sequence.minimum), ("maxvalue", sequence.maximum))):
+    for ordinal, (word, bound) in enumerate((("minvalue", sequence.minimum), ("maxvalue", sequence.maximum))):
         given = numbers.get(word)
         if given is not None and not -MOST[type_] - 1 <= given <= MOST[type_]:
             raise _invalid(f"{word.upper()} ({given}) is out of range for sequence data type {type_}", options)
-        follows = is_new or word in numbers or (type_ is not sequence.type and bound == before[place])
-        bounds.append(given if given is not None else now[place] if follows else bound)
+        follows = is_new or word in numbers or (type_ is not sequence.type and bound == before[ordinal])
+        bounds.append(given if given is not None else now[ordinal] if follows else bound)
     minimum, maximum = bounds
     if minimum >= maximum:
         raise _invalid(f"MINVALUE ({minimum}) must be less than MAXVALUE ({maximum})", options)
@@ -123,8 +124,8 @@ def _owned(sequence: relation.Sequence, options: ast.SequenceOptions, tables: Ta
     tables.need(OWNERSHIP, table)
     if table.schema != sequence.schema:
         raise OperationRefusedError("sequence must be in same schema as table it is linked to", position=owner.position)
-    position = find_column(table, column.name, column.position)
-    return replace(sequence, belongs_to=(table.key, table.columns[position].slot))
+    ordinal = find_column(table, column.name, column.position)
+    return replace(sequence, belongs_to=(table.key, table.columns[ordinal].slot))
 
 
 # --- ALTER SEQUENCE ---------------------------------------------------------------------------------------------------
@@ -242,7 +243,11 @@ def drop_sequence(statement: ast.DropSequence, tables: TableNames) -> plan.DropS
 
 def owned_by(tables: Collection[RelationKey], catalog: Catalog) -> tuple[relation.Sequence, ...]:
     """The sequences that are dropped with these tables."""
-    return tuple(one for _, one in sorted(catalog.sequences.items()) if one.belongs_to and one.belongs_to[0] in tables)
+    return tuple(
+        sequence
+        for _, sequence in sorted(catalog.sequences.items())
+        if sequence.belongs_to and sequence.belongs_to[0] in tables
+    )
 
 
 def without_defaults(
@@ -263,11 +268,7 @@ def without_defaults(
         ]
         if defaults and not cascade:
             name = shown(sequence.key)
-            raise DependentObjectsError(
-                f"cannot drop sequence {name} because other objects depend on it",
-                detail="\n".join(f"{default} depends on sequence {name}" for default in defaults),
-                hint="Use DROP ... CASCADE to drop the dependent objects too.",
-            )
+            raise still_needed(f"sequence {name}", [f"{default} depends on sequence {name}" for default in defaults])
         tables.cascade(defaults)
         for table in users:
             altered[table.key] = with_sequence(altered.get(table.key, table), sequence.id, None)
@@ -281,13 +282,13 @@ def with_sequences(table: Table, definitions: Sequence[ast.ColumnDefinition], ta
     """The table with the sequences that its last columns need. `definitions` describes those columns."""
     columns = list(table.columns)
     taken: set[str] = {table.name}
-    for place, definition in enumerate(definitions, len(columns) - len(definitions)):
-        column = columns[place]
+    for ordinal, definition in enumerate(definitions, len(columns) - len(definitions)):
+        column = columns[ordinal]
         if column.identity is not None:
             column = numbered(table, column, definition.options, tables, taken)
         elif definition.default is not None:
             column = with_default(column, definition.default, tables)
-        columns[place] = column
+        columns[ordinal] = column
     return replace(table, columns=tuple(columns))
 
 

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import assert_never
 
 from mynode.base.sql_errors import (
-    DependentObjectsError,
     DuplicateTableError,
     FeatureNotSupportedError,
     WrongObjectTypeError,
@@ -40,7 +39,7 @@ from mynode.sql.schema.sequences import (
 from mynode.sql.schema.tables import define_table, table_of_query
 from mynode.sql.schema.truncate import plan_truncate
 from mynode.sql.schema.types import alter_type, create_type, drop_type
-from mynode.sql.schema.views import create_view, drop_view, views_to_drop
+from mynode.sql.schema.views import create_view, drop_view, still_needed, views_to_drop
 from mynode.sql.syntax import ast
 
 
@@ -140,7 +139,7 @@ class Planner:
                 return self._change(statement, self._queries())
             case ast.Merge():
                 queries = self._queries().after_with(statement.common_tables)
-                merges = tuple(self._change(one, queries) for one in statement.changes)
+                merges = tuple(self._change(change, queries) for change in statement.changes)
                 return plan.Merge(self._tables.find(statement.table.table), merges)
             case ast.WithChanges():
                 return with_changes(statement, self._queries(), self._change, self._ids)
@@ -234,14 +233,13 @@ def _refuse_referenced(dropped: Mapping[RelationKey, Table], tables: TableNames)
     staying = _references(dropped, tables)
     if staying:
         _, first = staying[0]
-        raise DependentObjectsError(
-            f"cannot drop table {shown(first.table)} because other objects depend on it",
-            detail="\n".join(
+        raise still_needed(
+            f"table {shown(first.table)}",
+            [
                 f"constraint {key.name} on table {shown(child.key)} depends on table {shown(key.table)}"
                 for child, key in staying
                 if key.table == first.table
-            ),
-            hint="Use DROP ... CASCADE to drop the dependent objects too.",
+            ],
         )
 
 

@@ -43,18 +43,18 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
     name = statement.table.name
     if len(statement.columns) > MAX_COLUMNS:
         raise ProgramLimitExceededError(f"tables can have at most {MAX_COLUMNS} columns", position=statement.position)
-    positions: dict[str, int] = {}
-    for position, definition in enumerate(statement.columns):
-        if positions.setdefault(definition.name, position) != position:
+    ordinals: dict[str, int] = {}
+    for ordinal, definition in enumerate(statement.columns):
+        if ordinals.setdefault(definition.name, ordinal) != ordinal:
             raise DuplicateColumnError(
                 f'column "{definition.name}" specified more than once', position=definition.position
             )
     _refuse_twice_named(statement)
-    primary_key = _primary_key(statement, positions)
+    primary_key = _primary_key(statement, ordinals)
     in_key = primary_key.columns if primary_key else ()
     columns = tuple(
-        define_column(definition, position, in_key=position in in_key, ids=ids)
-        for position, definition in enumerate(statement.columns)
+        define_column(definition, ordinal, in_key=ordinal in in_key, ids=ids)
+        for ordinal, definition in enumerate(statement.columns)
     )
     table = new_table(name, columns, primary_key, schema)
     for definition in statement.columns:
@@ -157,7 +157,7 @@ def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, 
     )
 
 
-def _primary_key(statement: ast.CreateTable, positions: dict[str, int]) -> PrimaryKey | None:
+def _primary_key(statement: ast.CreateTable, ordinals: dict[str, int]) -> PrimaryKey | None:
     primary_key: PrimaryKey | None = None
     for constraint in statement.constraints:
         if not isinstance(constraint, ast.PrimaryKey):
@@ -168,21 +168,21 @@ def _primary_key(statement: ast.CreateTable, positions: dict[str, int]) -> Prima
                 position=constraint.position,
             )
         primary_key = PrimaryKey(
-            constraint.name or default_name(statement.table.name, (), "pkey"), key_positions(constraint, positions)
+            constraint.name or default_name(statement.table.name, (), "pkey"), key_ordinals(constraint, ordinals)
         )
     return primary_key
 
 
-def key_positions(constraint: ast.PrimaryKey, positions: Mapping[str, int]) -> tuple[int, ...]:
-    """The positions of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`."""
+def key_ordinals(constraint: ast.PrimaryKey, ordinals: Mapping[str, int]) -> tuple[int, ...]:
+    """The ordinals of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`."""
     key_columns: list[int] = []
     for column in constraint.columns:
-        position = positions.get(column.name)
-        if position is None:
+        ordinal = ordinals.get(column.name)
+        if ordinal is None:
             raise UndefinedColumnError(f'column "{column.name}" named in key does not exist', position=column.position)
-        if position in key_columns:
+        if ordinal in key_columns:
             raise DuplicateColumnError(
                 f'column "{column.name}" appears twice in primary key constraint', position=column.position
             )
-        key_columns.append(position)
+        key_columns.append(ordinal)
     return tuple(key_columns)

@@ -70,7 +70,7 @@ def create_type(statement: ast.CreateEnum | ast.CreateDomain, tables: TableNames
 
 
 def _check_free(name: str, schema: Schema, position: int) -> None:
-    if any(one.name == name for one in schema.types):
+    if any(type_.name == name for type_ in schema.types):
         raise DuplicateObjectError(f'type "{name}" already exists', position=position)
 
 
@@ -204,14 +204,14 @@ class _Change:
         names = {(self._schema, self._old.name): f"{quoted(self._schema)}.{quoted(self._new.name)}"}
         return with_type_names(text, lambda name: names.get((name.schema or "", name.name)), is_query=is_query)
 
-    def user_type(self, one: UserType) -> UserType:
-        one = self._new if one.oid == self._old.oid else one
-        checks = tuple(replace(check, condition=self.text(check.condition)) for check in one.checks)
-        base, default = one.base and self.user_type(one.base), one.default and self.text(one.default)
-        return replace(one, type=self.type(one.type), default=default, checks=checks, base=base)
+    def user_type(self, type_: UserType) -> UserType:
+        type_ = self._new if type_.oid == self._old.oid else type_
+        checks = tuple(replace(check, condition=self.text(check.condition)) for check in type_.checks)
+        base, default = (type_.base and self.user_type(type_.base), type_.default and self.text(type_.default))
+        return replace(type_, type=self.type(type_.type), default=default, checks=checks, base=base)
 
-    def column(self, one: Column) -> Column:
-        return replace(one, type=self.type(one.type), domain=one.domain and self.user_type(one.domain))
+    def column(self, column: Column) -> Column:
+        return replace(column, type=self.type(column.type), domain=column.domain and self.user_type(column.domain))
 
     def table(self, table: Table) -> Table:
         return _with_texts(replace(table, columns=tuple(map(self.column, table.columns))), self.text)
@@ -232,12 +232,12 @@ def _alteration(before: Table, table: Table, action: ast.TypeAlteration) -> plan
     if isinstance(action, ast.RenameLabel):
         values: list[Expression] = list(map(ColumnValue, row))
         columns = list(table.columns)
-        for place, (old, new) in enumerate(zip(before.columns, table.columns, strict=True)):
+        for ordinal, (old, new) in enumerate(zip(before.columns, table.columns, strict=True)):
             if old.type != new.type:
                 rename = Function("rename_label", (old.type,), new.type, partial(_renamed, action))
-                values[place] = Call(rename, (values[place],))
+                values[ordinal] = Call(rename, (values[ordinal],))
                 default = new.default and new.default.replace(_literal(action.old), _literal(action.new))
-                columns[place] = replace(new, default=default)
+                columns[ordinal] = replace(new, default=default)
         table, rewrite = replace(table, columns=tuple(columns)), plan.Rewrite(row, tuple(values), ())
     is_stricter = isinstance(action, ast.Check) or (isinstance(action, ast.SetNotNull) and action.not_null)
     rules = plan.RowRules(table, row, (), tuple(domain_rules(table, row, ids)) if is_stricter else ())
@@ -279,29 +279,31 @@ def _refuse_label_in_texts(label: str, finding: _Change, catalog: Catalog) -> No
     views = {key: view for key, view in catalog.views.items() if finding.view(view) != view}
     for view in (*views.values(), *catalog.views_on([*using, *views])):
         check(shown(view.key), view.query)
-    for _, one in _dependent_types(finding, catalog):
-        check(one.name, " , ".join((one.default or "", *(each.condition for each in one.checks))))
+    for _, type_ in _dependent_types(finding, catalog):
+        check(type_.name, " , ".join((type_.default or "", *(each.condition for each in type_.checks))))
 
 
 def _dependent_types(finding: _Change, catalog: Catalog) -> Iterator[tuple[str, UserType]]:
     """The type itself and the domains that use it, each with the name of its schema."""
     for schema in catalog.schemas.values():
-        yield from ((schema.name, one) for one in schema.types if finding.user_type(one) != one)
+        yield from ((schema.name, type_) for type_ in schema.types if finding.user_type(type_) != type_)
 
 
 def refuse_named_types(schema: Schema, catalog: Catalog) -> None:
     """Raises `FeatureNotSupportedError` if stored text names a type of this schema, which is about to be renamed."""
-    domains = [one for each in catalog.schemas.values() for one in each.types]
-    texts = [text for one in domains for text in (one.default, *(check.condition for check in one.checks)) if text]
-    for one in schema.types:
-        change = _Change.finding(schema.name, one).text
+    domains = [type_ for each in catalog.schemas.values() for type_ in each.types]
+    texts = [
+        text for type_ in domains for text in (type_.default, *(check.condition for check in type_.checks)) if text
+    ]
+    for type_ in schema.types:
+        change = _Change.finding(schema.name, type_).text
         if (
             any(change(text) != text for text in texts)
             or any(_with_texts(table, change) != table for table in catalog.tables.values())
             or any(change(view.query, is_query=True) != view.query for view in catalog.views.values())
         ):
             raise FeatureNotSupportedError(
-                f'cannot rename schema "{schema.name}" because a definition contains a cast to its type "{one.name}"',
+                f'cannot rename schema "{schema.name}" because a definition contains a cast to its type "{type_.name}"',
                 hint="Drop the views, indexes, constraints and defaults with such casts, and create them afterwards.",
             )
 
@@ -343,7 +345,7 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
             detail = f"a constraint, default or index of table {shown(after.table.key)} depends on {what}"
             raise still_needed(what, [detail], "Drop that first.")
     schemas = tuple(
-        replace(schema, types=tuple(one for one in schema.types if (schema.name, one) not in dropped))
+        replace(schema, types=tuple(type_ for type_ in schema.types if (schema.name, type_) not in dropped))
         for schema in map(catalog.schemas.__getitem__, dict(dropped.keys()))
     )
     return plan.ChangeTypes(f"DROP {statement.kind.upper()}", schemas, (), altered, tuple(views.values()))

@@ -90,7 +90,7 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
 def _use(written: str, used: Table | View) -> ViewUse:
     if isinstance(used, Table):
         return ViewUse(written, used.key, tuple((column.name, column.slot) for column in used.columns))
-    return ViewUse(written, used.key, tuple((column.name, place) for place, column in enumerate(used.columns)))
+    return ViewUse(written, used.key, tuple((column.name, ordinal) for ordinal, column in enumerate(used.columns)))
 
 
 def _column_names(statement: ast.CreateView, columns: Sequence[PlanColumn]) -> tuple[str, ...]:
@@ -126,8 +126,8 @@ def uses_column(view: View, table: Table, column: Column, catalog: Catalog) -> b
     """Whether the view uses the column, directly or through other views."""
     tables = TableNames(catalog)
     query = QueryPlanner(tables.in_view(view), ParameterTypes({}), ColumnIds()).query(parse_stored_query(view.query))
-    place = table.columns.index(column)
-    scanned = {node.columns[place] for node in nodes(query) if isinstance(node, plan.Scan) and node.table == table}
+    ordinal = table.columns.index(column)
+    scanned = {node.columns[ordinal] for node in nodes(query) if isinstance(node, plan.Scan) and node.table == table}
     return any(
         isinstance(part, ColumnValue | OuterValue) and part.column in scanned
         for node in nodes(query)
@@ -211,11 +211,7 @@ def views_to_drop(catalog: Catalog, keys: Iterable[RelationKey], kind: str, *, c
             for key in (use.table for use in view.uses)
             if key in dropped or key in by_key
         ]
-        raise DependentObjectsError(
-            f"cannot drop {kind} {shown(used)} because other objects depend on it",
-            detail="\n".join(details),
-            hint="Use DROP ... CASCADE to drop the dependent objects too.",
-        )
+        raise still_needed(f"{kind} {shown(used)}", details)
     return dependent
 
 

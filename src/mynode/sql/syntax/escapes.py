@@ -140,7 +140,7 @@ def _from_code_points(written: str) -> str | None:
 
 
 def _joined(codes: list[int]) -> str | None:
-    """The characters of the code points, a surrogate pair being one; None for a surrogate without a pair."""
+    """The text for the code points, with surrogate pairs joined; None if a surrogate is unpaired."""
     try:
         joined = "".join(map(chr, with_pauses(codes)))
         return joined.encode("utf-16", "surrogatepass").decode("utf-16")

@@ -1,7 +1,7 @@
 """The keywords, and where each of them can still be a name.
 
-The classes are those of PostgreSQL (appendix C of its manual). All words that PostgreSQL reserves are reserved here,
-even those without a use yet, so that later features break no schema. The only exception is `user`, which is an ordinary
+The classes are PostgreSQL's (appendix C of its manual). All words that PostgreSQL reserves are reserved here, even
+those without a use yet, so that later features break no schema. The only exception is `user`, which is an ordinary
 name. Words that are not listed here, such as `type` or `count`, are ordinary names.
 """
 
@@ -75,7 +75,7 @@ KEYWORDS: Final[tuple[str, ...]] = tuple(
         )
     )
 )
-"""The words that a shell completes, in upper case: those of supported statements."""
+"""The keywords of supported statements, in upper case, for completion in a shell."""
 
 
 def quoted(name: str) -> str:

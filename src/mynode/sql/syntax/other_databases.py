@@ -1,10 +1,10 @@
-"""Hints for SQL of other databases: what to write instead of what MySQL, SQLite, SQL Server or Oracle take.
+"""Hints for SQL written for MySQL, SQLite, SQL Server or Oracle: what to write instead.
 
 For example:
 
     SELECT ifnull(name, '-') FROM t         Use coalesce(value, ...).
     CREATE TABLE t (a TINYINT)              Use INTEGER.
-    SELECT a FROM t LIMIT 3 WHERE a > 1     There is one WHERE, before GROUP BY, HAVING, ORDER BY and LIMIT. ...
+    SELECT a FROM t LIMIT 3 WHERE a > 1     Write a single WHERE, before GROUP BY, HAVING, ORDER BY and LIMIT. ...
 """
 
 from __future__ import annotations
@@ -92,27 +92,27 @@ _WORDS: Final = {
     **dict.fromkeys(("REGEXP", "RLIKE"), "Use ~ for regular expressions, or ~* to ignore case."),
     "GLOB": "Use LIKE, whose wildcards are % and _.",
 }
-"""Hints by the word or symbol at which the error is. Quoted names do not count."""
+"""Hints by the word or symbol at the error position. Quoted names do not count."""
 
 _WORDS_AFTER: Final = {
     ("INSERT", "OR"): "Use INSERT INTO ... ON CONFLICT DO NOTHING, or DO UPDATE.",
     ("INSERT", "IGNORE"): "Use INSERT INTO ... ON CONFLICT DO NOTHING.",
     ("EXPLAIN", "QUERY"): "Use EXPLAIN statement.",
-    ("INDEX", "("): "CREATE INDEX makes indexes.",
-    ("KEY", "("): "CREATE INDEX makes indexes.",
-    ("=", "="): 'Write "=" once.',
+    ("INDEX", "("): "Use a separate CREATE INDEX statement.",
+    ("KEY", "("): "Use a separate CREATE INDEX statement.",
+    ("=", "="): 'Use "=" instead of "==".',
     ("&", "&"): "Use AND.",
 }
 
 _CLAUSES: Final = {
-    "WHERE": "There is one WHERE, before GROUP BY, HAVING, ORDER BY and LIMIT. AND joins its conditions.",
+    "WHERE": "Write a single WHERE, before GROUP BY, HAVING, ORDER BY and LIMIT. Combine conditions with AND.",
     "FROM": "FROM comes after the select list, before WHERE.",
     "JOIN": "Joins come before WHERE.",
     "GROUP": "GROUP BY comes before HAVING, ORDER BY and LIMIT.",
     "HAVING": "HAVING comes before ORDER BY and LIMIT.",
     "ORDER": "ORDER BY comes before LIMIT and OFFSET.",
 }
-"""Hints by the first word of a clause that comes too late: it stands where the statement could end."""
+"""Hints for a clause that comes too late in the statement, by its first word."""
 
 _AFTER_A_COMMA: Final = frozenset(("an expression", "a column name", "a table name"))
 
@@ -131,30 +131,30 @@ def refuse_full_text(name: str, position: int) -> None:
         raise FeatureNotSupportedError(
             "full-text search is not supported yet",
             position=position,
-            hint="Find words by a regular expression: text ~* '\\mword\\M'.",
+            hint="Find words with a regular expression: text ~* '\\mword\\M'.",
         )
 
 
 def hint_for_function(name: str) -> str | None:
-    """Names the function that does the same here. `name` is in lower case."""
+    """A hint that names MyNode's equivalent function. `name` is in lower case."""
     same = _FUNCTIONS.get(name)
     return same and f"Use {same}."
 
 
 def hint_for_type(name: str) -> str | None:
-    """Names the type for the same values here. `name` is in lower case."""
+    """A hint that names MyNode's equivalent type. `name` is in lower case."""
     same = _TYPES.get(name)
     return same and f"Use {same}."
 
 
 def hint_for_syntax(previous: str, current: str, following: str, expected: Collection[str]) -> str | None:
-    """Says what to write instead of the symbol or word `current`, at which the syntax error is.
+    """A hint on what to write instead of the token at a syntax error.
 
     Args:
         previous: the symbol or word before it. Words are in upper case. Quoted names and strings are empty texts.
-        current: the one at which the error is.
+        current: the symbol or word at the error.
         following: the next one.
-        expected: what the parser would take instead of `current`.
+        expected: what the parser would accept instead of `current`.
     """
     if current == "SET" and "VALUES" in expected:
         return "Use INSERT INTO table (column, ...) VALUES (value, ...)."

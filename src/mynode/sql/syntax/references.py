@@ -9,8 +9,8 @@ from typing import TypeAlias
 from mynode.sql.syntax import ast
 
 
-class Place(Enum):
-    """Where a table is named. The values are PostgreSQL's words for the places that its errors mention."""
+class Nesting(Enum):
+    """The construct that encloses a table reference. The values are PostgreSQL's wording in errors."""
 
     PLAIN = ""
     FIRST_TERM = "its non-recursive term"
@@ -20,62 +20,62 @@ class Place(Enum):
     EXCEPT = "EXCEPT"
 
 
-NamedTables: TypeAlias = Iterator[tuple[ast.NamedTable, Place]]
+NamedTables: TypeAlias = Iterator[tuple[ast.NamedTable, Nesting]]
 
 
-def named_tables(query: ast.Query | ast.QueryBody | ast.Change, place: Place = Place.PLAIN) -> NamedTables:
+def named_tables(query: ast.Query | ast.QueryBody | ast.Change, nesting: Nesting = Nesting.PLAIN) -> NamedTables:
     """The tables and views that the query names, without the queries of its own WITH."""
-    return _in_query(query, place, frozenset())
+    return _in_query(query, nesting, frozenset())
 
 
-def _in_query(query: ast.Query | ast.QueryBody | ast.Change, place: Place, common: frozenset[str]) -> NamedTables:
-    """`common`: the names of queries of WITH that are in sight."""
+def _in_query(query: ast.Query | ast.QueryBody | ast.Change, nesting: Nesting, common: frozenset[str]) -> NamedTables:
+    """`common` holds the names of the WITH queries in scope."""
     if not isinstance(query, ast.Query):
-        yield from _below(query, place, common)
+        yield from _below(query, nesting, common)
         return
     names = {table.name for table in query.common_tables}
     for table in query.common_tables:
-        yield from _in_query(table.query, place, common | names if table.may_recur else common)
+        yield from _in_query(table.query, nesting, common | names if table.may_recur else common)
         common |= {table.name}
-    yield from _below((query.body, query.order_by, query.limit, query.offset), place, common)
+    yield from _below((query.body, query.order_by, query.limit, query.offset), nesting, common)
 
 
-def _below(node: object, place: Place, common: frozenset[str]) -> NamedTables:
+def _below(node: object, nesting: Nesting, common: frozenset[str]) -> NamedTables:
     match node:
         case ast.NamedTable():
             if node.table.schema is not None or node.table.name not in common:
-                yield node, place
-        case ast.Query():  # those of FROM and of set operations do not get here
-            yield from _in_query(node, Place.SUBQUERY, common)
+                yield node, nesting
+        case ast.Query():  # queries in FROM and in set operations do not get here
+            yield from _in_query(node, Nesting.SUBQUERY, common)
         case ast.DerivedTable():
-            yield from _in_query(node.query, place, common)
+            yield from _in_query(node.query, nesting, common)
         case ast.SetOperation():
-            yield from _in_operands(node, place, common)
+            yield from _in_operands(node, nesting, common)
         case ast.JoinedTables():
-            yield from _in_joins(node, place, common)
+            yield from _in_joins(node, nesting, common)
         case _:
             for part in ast.parts(node):
-                yield from _below(part, place, common)
+                yield from _below(part, nesting, common)
 
 
-def _in_operands(node: ast.SetOperation, place: Place, common: frozenset[str]) -> NamedTables:
+def _in_operands(node: ast.SetOperation, nesting: Nesting, common: frozenset[str]) -> NamedTables:
     """INTERSECT ALL and EXCEPT ALL count rows, and the right side of EXCEPT takes rows away."""
     counts = not node.distinct and node.operator is not ast.SetOperator.UNION
     for number, operand in enumerate(node.operands):
         takes_away = number > 0 and node.operator is ast.SetOperator.EXCEPT
-        is_refused = place is Place.PLAIN and (counts or takes_away)
-        yield from _in_query(operand, Place[node.operator.name] if is_refused else place, common)
+        is_refused = nesting is Nesting.PLAIN and (counts or takes_away)
+        yield from _in_query(operand, Nesting[node.operator.name] if is_refused else nesting, common)
 
 
-def _in_joins(node: ast.JoinedTables, place: Place, common: frozenset[str]) -> NamedTables:
-    """A table is within an outer join if rows of NULLs can stand for its rows."""
+def _in_joins(node: ast.JoinedTables, nesting: Nesting, common: frozenset[str]) -> NamedTables:
+    """A table is within an outer join if the join can replace its rows with NULLs."""
     before_nulls = (ast.JoinKind.RIGHT, ast.JoinKind.FULL)
     after_nulls = (ast.JoinKind.LEFT, ast.JoinKind.FULL)
-    outer = Place.OUTER_JOIN if place is Place.PLAIN else place
+    outer = Nesting.OUTER_JOIN if nesting is Nesting.PLAIN else nesting
     tables = (node.first, *(join.table for join in node.joins))
     for number, table in enumerate(tables):
         is_outer = number > 0 and node.joins[number - 1].kind in after_nulls
         is_outer |= any(join.kind in before_nulls for join in node.joins[number:])
-        yield from _below(table, outer if is_outer else place, common)
+        yield from _below(table, outer if is_outer else nesting, common)
     for join in node.joins:
-        yield from _below(join.on, place, common)
+        yield from _below(join.on, nesting, common)

@@ -1,4 +1,4 @@
-"""Finds what statements have in common that differ only in their literals.
+"""Lets statements that differ only in their literals share one plan.
 
 Many clients write the values into the text. Django, for example, sends a new text for each user:
 
@@ -10,7 +10,7 @@ From the second such text on, both become one general statement with parameters,
     SELECT name FROM users WHERE id = $1 AND kind = $2 LIMIT 1        with (8, 'y')
 
 Only literals that are compared, inserted or assigned become parameters. All others, such as the 1 of LIMIT or of ORDER
-BY, can decide about the plan or about the types of the result.
+BY, can affect the plan or the types of the result.
 
 To recognize a similar text, this module does not parse it. A regular expression splits it at the literals, and what is
 left between them, the *shape*, is looked up.
@@ -65,11 +65,11 @@ class Shape(NamedTuple):
 
 
 class General(NamedTuple):
-    """The general statement for a text, and the values that make it this text's statement again.
+    """The general statement for a text, and the values that replace the text's literals.
 
     Attributes:
         shape: the key of the text's shape.
-        first: the number of its first new parameter. Those before it are the client's own.
+        first: the number of its first new parameter. Earlier parameters are the client's own.
         types: the declared types of the new parameters; None for strings, whose type depends on the context.
     """
 
@@ -83,7 +83,7 @@ class General(NamedTuple):
 class Opening(NamedTuple):
     """Which pieces of a shape become parameters, and the number of the first one."""
 
-    places: tuple[int, ...]
+    ordinals: tuple[int, ...]
     first: int
 
 
@@ -107,7 +107,7 @@ def shape_of(text: str) -> Shape | None:
 def without_literals(text: str) -> str:
     """The text with parameters instead of literals, without comments, and with single spaces. It has no secrets.
 
-    Only the first word is left of a text that has no tokens or is very long.
+    A text that cannot be tokenized, or is very long, is cut to its first word.
     """
     try:
         tokens = list(tokenize(text)) if len(text) <= MAX_CHARS else []
@@ -128,7 +128,7 @@ def without_literals(text: str) -> str:
         else:
             pieces.append(token.text)
             if token.value == "password" and tokens[1].value in ("role", "user", "group"):
-                return "".join(pieces) + " …"  # With a mistake in its quotes, a password is not a literal.
+                return "".join(pieces) + " …"  # A misquoted password would not be recognized as a literal.
     return "".join(pieces).strip().rstrip(";")
 
 
@@ -145,15 +145,15 @@ def opening_of(shape: Shape, tree: ast.Statement) -> Opening | None:
         for value in _values(node)
         if isinstance(value, ast.IntegerLiteral | ast.StringLiteral)
     }
-    places, position = [], 1
-    for place, piece in enumerate(shape.pieces):
-        if place % 2 and position in positions and (piece[0] == "'" or piece[0].isdigit()):
-            places.append(place)
+    ordinals, position = [], 1
+    for ordinal, piece in enumerate(shape.pieces):
+        if ordinal % 2 and position in positions and (piece[0] == "'" or piece[0].isdigit()):
+            ordinals.append(ordinal)
         position += len(piece)
-    if not 0 < len(places) <= _MAX_PARAMETERS:
+    if not 0 < len(ordinals) <= _MAX_PARAMETERS:
         return None
     return Opening(
-        tuple(places), 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
+        tuple(ordinals), 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
     )
 
 
@@ -178,9 +178,9 @@ def general_of(shape: Shape, opening: Opening) -> General:
     pieces = shape.pieces.copy()
     values: list[int | str] = []
     types: list[str | None] = []
-    for number, place in enumerate(opening.places, opening.first):
-        piece = pieces[place]
-        pieces[place] = f"${number}"
+    for number, ordinal in enumerate(opening.ordinals, opening.first):
+        piece = pieces[ordinal]
+        pieces[ordinal] = f"${number}"
         if piece[0] == "'":
             values.append(piece[1:-1].replace("''", "'"))
             types.append(None)

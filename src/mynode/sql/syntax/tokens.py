@@ -153,7 +153,7 @@ def tokenize(text: str) -> Iterator[Token]:
     position = 1
     blanked = _blank_block_comments(text)
     seen = blanked.replace("$", _DOLLAR).replace("/*", "\1*")
-    """Without `$` and `/*` (in quotes), for which sqlparse would search the whole text without a pause."""
+    """Hides `$` and quoted `/*`, for which sqlparse would search the whole text without a pause."""
     for kind, part in _LEXER.get_tokens(seen):
         pause_if_due()
         written = part if seen is blanked else blanked[position - 1 : position - 1 + len(part)]
@@ -206,7 +206,7 @@ def _fold(word: str) -> str:
 
 
 def _cut(name: str) -> str:
-    """The name, cut to the greatest length of names. PostgreSQL does the same, and migrations rely on it."""
+    """The name, cut to the maximum name length. PostgreSQL does the same, and migrations rely on it."""
     return name.encode()[:MAX_IDENTIFIER_BYTES].decode(errors="ignore")
 
 
@@ -260,7 +260,7 @@ _DECIMAL_INTEGER: Final = re.compile(_DIGITS)
 _BASED_INTEGER: Final = re.compile(r"0(?:[xX](?>(?:_?[0-9a-fA-F]++)+)|[oO](?>(?:_?[0-7]++)+)|[bB](?>(?:_?[01]++)+))")
 _DECIMAL: Final = re.compile(rf"(?:{_DIGITS}(?:\.(?:{_DIGITS})?)?|\.{_DIGITS})(?:[eE][+-]?{_DIGITS})?")
 _MAX_BASED_LENGTH: Final = 64
-"""The most digits of a hexadecimal, octal or binary number: enough for 64 bits, and converted quickly."""
+"""The maximum length of a hexadecimal, octal or binary number: enough for 64 bits, and converted quickly."""
 
 
 def _number(found: str, position: int) -> Token:
@@ -308,7 +308,7 @@ def _refuse_bad_characters(text: str) -> None:
 
 
 _HINTS: Final = {
-    "!": "Use NOT, or <> for different values.",
+    "!": 'Use NOT to negate a condition, or <> for "not equal".',
     "@": "Write parameters as ? or $1.",
 }
 
@@ -386,8 +386,10 @@ _SCRIPT_PIECE: Final = re.compile(
     r"|(?P<escapes>(?<=[eE])(?<![\w$][eE])')|(?<=\w)\$[\w$]{,10000}+|(?P<dollar>\$(?:[^\W\d]\w{,100}+)?\$)"
     r"|(?:[^;'\"$/\-]{1,1000}+|-(?!-)|/(?!\*)|(?<![eE])'[^']*+(?:'|\Z)|\"[^\"]*+(?:\"|\Z)){1,1000}|'[^']*+(?:'|\Z)|\$"
 )
-"""What matters where a script is split: semicolons, comments and quoted text. The text between them is matched in long
-pieces, but none takes longer than a few milliseconds. Here `'it''s'` is two quoted texts, which makes no difference."""
+"""Matches what matters for splitting a script: semicolons, comments and quoted text. The text between them is matched
+in long pieces, but none takes longer than a few milliseconds. Here `'it''s'` is two quoted texts, which makes no
+difference.
+"""
 _ESCAPED: Final = re.compile(r"(?:[^'\\]++|\\(?s:.)|''){,1000}(?P<end>'|\\?\Z)?")
 
 

@@ -6,7 +6,7 @@ All nodes are immutable. Each belongs to a closed union, such as `Expression`, `
 a `match` with `assert_never` can handle all of them.
 
 `position` is where errors about the node point: the number of its first character in the statement, from 1; for unary,
-binary and postfix operators it is that of the operator, as in PostgreSQL. Positions are ignored in comparisons, so
+binary and postfix operators it is the operator's position, as in PostgreSQL. Positions are ignored in comparisons, so
 `GROUP BY a + 1` equals the `a + 1` in the select list.
 
 Names without quotes are already in lower case. The parser bounds the height of a tree (`limits.MAX_NESTING`), so

@@ -37,7 +37,7 @@ class RowAssignment:
 
 @dataclass(frozen=True, slots=True)
 class ConflictUpdate:
-    """`DO UPDATE SET assignments [WHERE where]`. There, `excluded` refers to the row that was to be inserted."""
+    """`DO UPDATE SET assignments [WHERE where]`. `excluded` refers to the row that was to be inserted."""
 
     assignments: tuple[Assignment | RowAssignment, ...]
     where: Expression | None
@@ -118,9 +118,9 @@ Change: TypeAlias = Insert | Update | Delete
 
 @dataclass(frozen=True, slots=True)
 class CommonChange:
-    """`name [(columns)] AS (change)` after WITH. What comes after it can use the rows of its RETURNING.
+    """`name [(columns)] AS (change)` after WITH. Later parts of the statement can use its RETURNING rows.
 
-    `may_recur` is that of `CommonTable`. It only means that the parts of WITH can have any order.
+    `may_recur` is set by WITH RECURSIVE. Here it only means that the parts of WITH can have any order.
     """
 
     name: str
@@ -144,7 +144,7 @@ class Merge:
     """`[WITH ...] MERGE INTO table USING source ON condition WHEN ...`.
 
     Attributes:
-        changes: what the WHEN clauses mean, each as a statement of its own. `parser.merging` shows an example.
+        changes: one statement for each WHEN clause. `parser.merging` shows an example.
     """
 
     table: NamedTable

@@ -51,7 +51,7 @@ class Copy:
     Attributes:
         table: None for a query.
         columns: empty for all columns.
-        query: the text of the statement whose rows are copied, and that begins at `query_position`; empty for a table.
+        query: the text of the statement whose rows are copied, starting at `query_position`; empty for a table.
         condition: the text after WHERE. Only rows for which it is true are inserted.
     """
 

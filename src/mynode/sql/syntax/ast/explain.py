@@ -7,7 +7,7 @@ from enum import Enum
 
 
 class ExplainFormat(Enum):
-    """A format for programs."""
+    """A machine-readable format."""
 
     JSON = "JSON"
     XML = "XML"

@@ -42,7 +42,7 @@ class TypeName:
     Attributes:
         arguments: the numbers in parentheses, as in `numeric(10, 2)` or `varchar(20)`.
         is_array: whether it is an array of this type, as in `INTEGER[]`.
-        schema: for a type that is not PostgreSQL's own.
+        schema: given only for user-defined types.
     """
 
     name: str
@@ -114,7 +114,7 @@ Literal: TypeAlias = NullLiteral | BooleanLiteral | IntegerLiteral | DecimalLite
 
 
 class UnaryOperator(Enum):
-    """Operators before their only operand. The values are the operators in SQL."""
+    """Prefix operators. The values are the operators in SQL."""
 
     PLUS = "+"
     MINUS = "-"
@@ -354,8 +354,8 @@ class FunctionCall:
 
     Attributes:
         over: for a window function, its window or the name of one.
-        names: those of the last arguments, in named notation: `make_interval(days => 1)`.
-        within_group: the order is that of `WITHIN GROUP (ORDER BY order_by)`.
+        names: the names of the last arguments, in named notation: `make_interval(days => 1)`.
+        within_group: the order comes from `WITHIN GROUP (ORDER BY order_by)`.
     """
 
     name: str
@@ -405,7 +405,7 @@ class InSubquery:
 
 
 class Quantifier(Enum):
-    """ANY, for which SOME is another word, or ALL."""
+    """ANY (also written SOME) or ALL."""
 
     ANY = "ANY"
     ALL = "ALL"
@@ -482,7 +482,7 @@ class Field:
 
 @dataclass(frozen=True, slots=True)
 class WholeRow:
-    """`table.*` outside of a select list: the row as one value. So is a name that no column has: `count(table)`."""
+    """`table.*` outside a select list, or a bare table name as in `count(table)`: the row as one value."""
 
     table: str
     position: int = field(compare=False)

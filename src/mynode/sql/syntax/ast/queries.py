@@ -36,7 +36,7 @@ class DerivedTable:
     """A query in FROM: `[LATERAL] (query) [[AS] alias [(columns)]]`.
 
     Attributes:
-        position: that of the parenthesis.
+        position: the position of the parenthesis.
         lateral: whether the query can use columns of the tables before it in FROM.
     """
 
@@ -51,11 +51,11 @@ class DerivedTable:
 class FunctionTable:
     """One or more functions in FROM: `function(...)` or `ROWS FROM (function(...), ...)`.
 
-    LATERAL before it changes nothing: arguments can always use columns of the tables before it in FROM. After it can
-    stand `[WITH ORDINALITY] [[AS] alias [(columns)]]`.
+    LATERAL before it changes nothing: arguments can always use columns of the tables before it in FROM. It can be
+    followed by `[WITH ORDINALITY] [[AS] alias [(columns)]]`.
 
     Attributes:
-        types: those of the columns, if the list defines them: `json_to_record(x) AS t (a INTEGER, b TEXT)`.
+        types: the column types, if the list defines them: `json_to_record(x) AS t (a INTEGER, b TEXT)`.
     """
 
     calls: tuple[FunctionCall, ...]
@@ -133,7 +133,7 @@ class Select:
     ORDER BY and LIMIT belong to the `Query` around it.
 
     Attributes:
-        sources: the tables and joins of FROM, which commas separate.
+        sources: the comma-separated tables and joins of FROM.
         grouping_sets: for ROLLUP, CUBE and GROUPING SETS, the lists by which the rows are grouped. Each consists of
             numbers of expressions in `group_by`.
     """
@@ -225,7 +225,7 @@ class Cycle:
 
 @dataclass(frozen=True, slots=True)
 class CommonTable:
-    """`name [(columns)] AS [[NOT] MATERIALIZED] (query)` after WITH. The following ones can refer to it.
+    """`name [(columns)] AS [[NOT] MATERIALIZED] (query)` after WITH. Later WITH queries can refer to it.
 
     Attributes:
         materialized: None if not given.
@@ -255,7 +255,7 @@ class Locking:
     """`FOR {UPDATE | NO KEY UPDATE | SHARE | KEY SHARE} [OF tables] [SKIP LOCKED | NOWAIT]`.
 
     Attributes:
-        tables: by their names in FROM; none for all.
+        tables: their names in FROM; empty means all tables.
     """
 
     is_shared: bool

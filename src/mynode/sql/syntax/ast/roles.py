@@ -17,7 +17,7 @@ class CreateRole:
 
     Attributes:
         member_of: the roles of IN ROLE.
-        members, admins: those of ROLE and ADMIN, which become members of the new one.
+        members, admins: the roles of ROLE and ADMIN, which become members of the new role.
     """
 
     name: Identifier
@@ -65,7 +65,7 @@ class GrantedObjects:
     Attributes:
         kind: TABLE, SEQUENCE, SCHEMA or DATABASE, or another word for objects without privileges here.
         names: None for ALL and for future objects.
-        schemas: where these are; empty for everywhere.
+        schemas: the schemas that contain them; empty means all schemas.
     """
 
     kind: str
@@ -79,7 +79,7 @@ class Grant:
 
     Attributes:
         privileges: their names in lower case. None means ALL.
-        grant_option: a GRANT gives it, too. A REVOKE takes only this.
+        grant_option: a GRANT also gives the grant option; a REVOKE removes only that option.
     """
 
     revokes: bool
@@ -94,7 +94,7 @@ class Grant:
 class DefaultPrivileges:
     """`ALTER DEFAULT PRIVILEGES [FOR ROLE creators] [IN SCHEMA schemas] {GRANT | REVOKE} ...`: a GRANT for new objects.
 
-    Without creators, it is about the objects of the current role.
+    Without creators, it applies to the objects of the current role.
     """
 
     creators: tuple[Identifier, ...]

@@ -34,10 +34,10 @@ class SequenceOptions:
     """The options of a sequence, or of an identity column. None means that an option is not given.
 
     Attributes:
-        numbers: those given, after the words `increment`, `minvalue`, `maxvalue`, `start`, `restart` and `cache`. None
+        numbers: the numbers given for `increment`, `minvalue`, `maxvalue`, `start`, `restart` and `cache`. None
             stands for NO MINVALUE, NO MAXVALUE, and RESTART without a number.
-        owner: of OWNED BY, the table and the column; (None, None) for NONE.
-        name: of SEQUENCE NAME, which only identity columns have.
+        owner: the table and column of OWNED BY; (None, None) for NONE.
+        name: the value of SEQUENCE NAME, which only identity columns have.
     """
 
     type: TypeName | None = None
@@ -406,7 +406,7 @@ TableAlteration: TypeAlias = (
 
 @dataclass(frozen=True, slots=True)
 class AlterTable:
-    """`ALTER TABLE [IF EXISTS] table alterations`, which commas separate."""
+    """`ALTER TABLE [IF EXISTS] table alteration, ...`."""
 
     table: TableName
     if_exists: bool

@@ -83,7 +83,7 @@ class Explain:
 
 @dataclass(frozen=True, slots=True)
 class ExplainTrace:
-    """`EXPLAIN (ANALYZE, TRACE) statement`. `text` is that of the statement."""
+    """`EXPLAIN (ANALYZE, TRACE) statement`. `text` is the inner statement's text."""
 
     text: str
     position: int = field(compare=False)
@@ -94,7 +94,7 @@ class Prepare:
     """`PREPARE name [(types)] AS statement`.
 
     Attributes:
-        types: the types of the first parameters. Those of the others are inferred.
+        types: the types of the first parameters. The rest are inferred.
         text: the text of the statement.
     """
 
@@ -188,7 +188,7 @@ class ShowIndexes:
 
 @dataclass(frozen=True, slots=True)
 class Discard:
-    """`DISCARD ALL | PLANS | SEQUENCES | TEMP`. Only ALL has an effect."""
+    """`DISCARD ALL | PLANS | SEQUENCES | TEMP`."""
 
     what: str
     position: int = field(compare=False)

@@ -20,7 +20,7 @@ class FrameMode(Enum):
 
 
 class FrameEdge(Enum):
-    """Where a frame starts or ends, in this order."""
+    """Where a frame starts or ends. The members are in row order."""
 
     FIRST = "UNBOUNDED PRECEDING"
     BEFORE = "PRECEDING"

@@ -42,7 +42,7 @@ def parse(text: str) -> ast.Statement:
         statement = parse_statement(cursor)
     except RecursionError:
         # This happens only if the caller's stack is deep already: MAX_NESTING is far below Python's limit.
-        raise StatementTooComplexError("the statement is nested too deeply for this place") from None
+        raise StatementTooComplexError("the statement is nested too deeply") from None
     ended = cursor.accept(";")
     while ended and cursor.accept(";"):
         pass

@@ -212,7 +212,7 @@ def _parse_alter_column(
 _IDENTITY_OPTIONS: Final = frozenset(
     ("generated", "increment", "minvalue", "maxvalue", "no", "start", "restart", "cache", "cycle")
 )
-"""What SET changes of an identity column."""
+"""The options of an identity column that SET can change."""
 
 
 def _parse_identity_change(cursor: Cursor, column: ast.Identifier, position: int) -> ast.SetIdentity:

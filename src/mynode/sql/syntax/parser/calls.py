@@ -67,9 +67,9 @@ def parse_interval(cursor: Cursor) -> ast.Expression:
 
 
 def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = None) -> ast.Expression:
-    """The part after the first point of `[schema.]table.column` or `pg_catalog.function(...)`.
+    """The part after the first dot of `[schema.]table.column` or `pg_catalog.function(...)`.
 
-    With `schema`, it is the part after the second one.
+    With `schema`, it is the part after the second dot.
     """
     if cursor.accept("*"):
         name = table.value if schema is None else qualified(schema.value, table.value)
@@ -143,11 +143,13 @@ def parse_call(cursor: Cursor, name: Token) -> ast.Expression:
 
 
 def _parse_argument(cursor: Cursor, names: list[str]) -> tuple[ast.Expression, ...]:
-    """`[name =>] expression`, or `VARIADIC ARRAY[expression, ...]`. Adds the name to those before it."""
+    """`[name =>] expression`, or `VARIADIC ARRAY[expression, ...]`. Adds the name to `names`."""
     if cursor.symbol == "VARIADIC":
         cursor.advance()
         array = cursor.expression_parser(cursor)
-        if not isinstance(array, ast.ArrayValue) or any(isinstance(one, ast.ArrayValue) for one in array.elements):
+        if not isinstance(array, ast.ArrayValue) or any(
+            isinstance(element, ast.ArrayValue) for element in array.elements
+        ):
             raise cursor.unsupported("VARIADIC with anything but a simple ARRAY[...] is")
         return array.elements
     if cursor.following.symbol in ("=>", ":=") and cursor.at_name():
@@ -213,7 +215,7 @@ _Call: TypeAlias = tuple[str, tuple[ast.Expression, ...]]
 
 
 def _rest_of_arguments(cursor: Cursor, *first: ast.Expression) -> tuple[ast.Expression, ...]:
-    """`, expression ...` after the first ones."""
+    """`, expression ...` after the first arguments."""
     arguments = list(first)
     while cursor.accept(","):
         arguments.append(cursor.expression_parser(cursor))

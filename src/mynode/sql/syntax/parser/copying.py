@@ -68,9 +68,9 @@ def _skip_stream(cursor: Cursor) -> None:
     """`STDIN | STDOUT`. As in PostgreSQL, both mean the same."""
     if cursor.symbol == STRING or cursor.token.value == "program":
         raise FeatureNotSupportedError(
-            "COPY from or to a file of the server is not supported",
+            "COPY to or from a file on the server is not supported",
             position=cursor.token.position,
-            hint="Use STDIN or STDOUT; \\copy of psql reads and writes files of the client.",
+            hint="Use STDIN or STDOUT. psql's \\copy reads and writes files on the client.",
         )
     if cursor.token.value not in ("stdin", "stdout"):
         raise cursor.error("STDIN", "STDOUT")

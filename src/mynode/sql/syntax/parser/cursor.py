@@ -159,7 +159,7 @@ class Cursor:
         return self.advance()
 
     def word(self, what: str) -> Token:
-        """Take a name where even reserved words are names: after a point, and after AS."""
+        """Take a name where even reserved words are names: after a dot, and after AS."""
         if self.symbol != IDENTIFIER and not self.symbol.isupper():
             raise self.error(what)
         return self.advance()
@@ -196,7 +196,9 @@ class Cursor:
     # --- nesting ----------------------------------------------------------------------------------------------------
 
     def open(self, levels: int) -> int:
-        """Begin a construct that counts as some levels. Returns a value for `close`. (Expressions do this inline.)"""
+        """Begin a construct that counts as `levels` levels. Returns a value for `close`. (Expressions do
+        this inline.)
+        """
         self.depth += levels
         if self.depth > MAX_NESTING:
             raise self.too_complex()
@@ -210,7 +212,7 @@ class Cursor:
             raise self.too_complex()
 
     def close(self, levels: int, tallest_before: int) -> None:
-        """End the construct that `open` began with these levels, and that returned `tallest_before`."""
+        """End a construct. `levels` is what `open` was given, and `tallest_before` what it returned."""
         self.depth -= levels
         self.height = max(tallest_before, self.height + levels)
 
@@ -244,7 +246,7 @@ class Cursor:
         return SqlSyntaxError(f"syntax error {near}", position=token.position, hint=hint)
 
     def _meant(self, wanted: list[str]) -> str | None:
-        """The expected keyword of which the current word is a typo.
+        """The expected keyword that the current word is a misspelling of.
 
         It can also be the word before: in `SELECT a FORM t`, `FORM` was taken for an alias, and the error is at `t`.
         """

@@ -34,7 +34,7 @@ def parse_declare(cursor: Cursor) -> ast.DeclareCursor:
     while cursor.token.value != "cursor":
         word = cursor.token.value
         if word == "binary":
-            raise cursor.unsupported("a cursor of binary values is")
+            raise cursor.unsupported("binary cursors are")
         if word == "no":
             cursor.advance()
         if cursor.token.value == "scroll":

@@ -33,7 +33,7 @@ def parse_create_database(cursor: Cursor, position: int) -> ast.CreateDatabase:
         sign = cursor.accept("-")
         value = cursor.advance()
         if option.value == "template" and value.value.lower() not in _EMPTY_TEMPLATES:
-            raise cursor.unsupported("a copy of another database is")
+            raise cursor.unsupported("copying another database is")
         if option.value == "encoding" and value.value.lower() not in _ENCODINGS:
             raise cursor.unsupported("an encoding other than UTF8 is")
         if option.value not in _OF_NO_EFFECT | {"template", "encoding"} or (sign and option.value != "connection"):

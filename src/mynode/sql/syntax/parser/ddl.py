@@ -79,7 +79,7 @@ def _parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> as
     view = parse_table(cursor)
     columns = parse_columns(cursor) if cursor.symbol == "(" else ()
     if cursor.symbol == "WITH":
-        raise cursor.unsupported("options of views are")
+        raise cursor.unsupported("view options are")
     cursor.expect("AS")
     start = cursor.token.position
     with cursor.without_parameters():

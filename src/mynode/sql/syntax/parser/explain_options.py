@@ -17,7 +17,7 @@ _OFF: Final = frozenset({"false", "off", "0"})
 
 
 def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
-    """`[ANALYZE] [VERBOSE]`, or `(option [TRUE | FALSE | ON | OFF | 1 | 0], ...)`. The last of equal options counts."""
+    """`[ANALYZE] [VERBOSE]`, or `(option [TRUE | FALSE | ON | OFF | 1 | 0], ...)`. If repeated, the last one wins."""
     if not cursor.accept("("):
         analyze = cursor.symbol == "ANALYSE" or cursor.accept("ANALYZE")
         if cursor.symbol == "ANALYSE":

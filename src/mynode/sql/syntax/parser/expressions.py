@@ -148,8 +148,8 @@ def _infix_of_words(cursor: Cursor) -> _Infix | None:
 def _parenthesis(cursor: Cursor) -> ast.Expression:
     """`(expression)`, `(expression, ...)` or `(query)`.
 
-    After `((`, only the text behind the inner parenthesis decides: `((SELECT 1) + 2)` is an expression, and
-    `((SELECT 1) UNION SELECT 2)` is a query.
+    After `((`, only the text after the inner parenthesis decides: `((SELECT 1) + 2)` is an expression, and `((SELECT 1)
+    UNION SELECT 2)` is a query.
     """
     position = cursor.advance().position
     if at_query(cursor):
@@ -265,7 +265,7 @@ def _row(cursor: Cursor) -> ast.Expression:
         position = cursor.advance().position
         cursor.advance()
         if cursor.symbol == ")":
-            raise cursor.unsupported("row values without entries are")
+            raise cursor.unsupported("empty row values are")
         return ast.RowValue(_rest_of_row(cursor, parse_expression(cursor)), position)
     return parse_name(cursor)
 
@@ -366,7 +366,7 @@ _LIKES: Final = {"~~": (False, False), "~~*": (True, False), "!~~": (False, True
 
 
 def _has_key(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    """`left ? key`, `left ?| keys` or `left ?& keys`. After an operand, a question mark is no parameter."""
+    """`left ? key`, `left ?| keys` or `left ?& keys`. After an operand, a question mark is not a parameter."""
     if cursor.token.text != "?":
         raise cursor.error()
     token = cursor.advance()
@@ -527,7 +527,7 @@ def _subscript(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 
 
 _UNCHAINABLE: Final = (ast.Binary, ast.IsDistinct, ast.Between, ast.Like, ast.SimilarTo)
-"""Operators that end with an operand. Up to the power RANGE, another one of the same power is an error: `a < b < c`."""
+"""Operators that end with an operand. Up to the power RANGE they do not chain: `a < b < c` is an error."""
 
 _NEGATABLE: Final[dict[str, _Infix]] = {
     "BETWEEN": _Infix(powers.RANGE, _between),

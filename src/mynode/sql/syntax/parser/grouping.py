@@ -1,6 +1,6 @@
 """GROUP BY, with ROLLUP, CUBE and GROUPING SETS.
 
-Each of them is short for several lists of expressions, and several of them for all combinations of their lists:
+Each is shorthand for several grouping sets. Several in one GROUP BY stand for all combinations of their sets:
 
     GROUP BY a, ROLLUP (b, c)    means    GROUP BY GROUPING SETS ((a, b, c), (a, b), (a))
 """
@@ -24,7 +24,7 @@ _WIDEST_CUBE: Final = 12
 def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...]]:
     """`[ALL | DISTINCT] item, ...`.
 
-    Returns all expressions, and their numbers in each grouping set; no sets if there is only one, with all of them.
+    Returns all expressions, and their numbers in each grouping set. A plain GROUP BY returns no sets.
     """
     distinct = cursor.accept("DISTINCT")
     if not distinct:

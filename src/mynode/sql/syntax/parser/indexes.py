@@ -23,7 +23,7 @@ from mynode.sql.syntax.parser.tables import parse_stored_expression
 from mynode.sql.syntax.tokens import IDENTIFIER
 
 _METHODS: Final = ("btree", "hash", "gin")
-"""The first two become the same index, which can do more than one of PostgreSQL's method `hash`."""
+"""`btree` and `hash` create the same kind of index, which can do everything that a hash index can."""
 _LATER_METHODS: Final = {
     "brin": "A btree index finds ranges, too.",
     "gist": "A btree index finds single values and ranges.",
@@ -68,7 +68,7 @@ def _parse_method(cursor: Cursor) -> str:
     name = cursor.name("a method")
     if name.value in _LATER_METHODS:
         raise FeatureNotSupportedError(
-            f"indexes of the method {name.value} are not supported",
+            f"index method {name.value} is not supported",
             position=name.position,
             hint=_LATER_METHODS[name.value],
         )

@@ -1,4 +1,4 @@
-"""FOR UPDATE, FOR SHARE and their relatives, behind a query."""
+"""FOR UPDATE, FOR SHARE and related clauses after a query."""
 
 from __future__ import annotations
 

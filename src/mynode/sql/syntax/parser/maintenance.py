@@ -88,7 +88,7 @@ def parse_reindex(cursor: Cursor) -> ast.Maintain:
 def parse_lock(cursor: Cursor) -> ast.Maintain:
     """`LOCK [TABLE] table, ... IN ACCESS SHARE MODE`, as pg_dump sends it. All else is refused.
 
-    This lock only keeps others from dropping the table, which the transaction's view does not see anyway.
+    This lock only keeps others from dropping the table, and the transaction's snapshot would not see a drop anyway.
     """
     refusal = cursor.unsupported(*REFUSED["LOCK"])
     position = cursor.advance().position

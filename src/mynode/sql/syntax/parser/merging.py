@@ -51,7 +51,7 @@ def parse_merge(cursor: Cursor, common_tables: tuple[ast.CommonTable, ...] = ())
 class _Merging:
     """Collects the statements for the WHEN clauses.
 
-    `_earlier` has the conditions of the clauses so far, by whether they are about matched rows. None: no condition.
+    `_earlier` holds the earlier conditions, separately for MATCHED and NOT MATCHED; None means unconditional.
     """
 
     __slots__ = ("_earlier", "_on", "_sources", "_table", "changes")
@@ -94,7 +94,7 @@ class _Merging:
             self.changes.append(self._parse_insert(cursor, tests))
 
     def nothing(self) -> ast.Delete:
-        """A change of no row, so that the names in a MERGE that only has DO NOTHING are checked, too."""
+        """A change that affects no rows, so that names are checked even in a MERGE that has only DO NOTHING."""
         position = self._table.position
         never = ast.BooleanLiteral(False, position)
         return ast.Delete(self._table, self._sources, _all([self._on, never], position), (), (), position)
@@ -133,7 +133,7 @@ class _Merging:
 def _without_defaults(
     columns: tuple[ast.Identifier, ...] | None, given: ast.Values
 ) -> tuple[tuple[ast.Identifier, ...] | None, list[ast.Expression]]:
-    """The columns and their values, without those that are DEFAULT, which is what a column gets without a value."""
+    """The columns and their values, except DEFAULT values: an omitted column gets its default anyway."""
     if len(given.rows) > 1:
         raise SqlSyntaxError("MERGE inserts one row for each source row", position=given.position)
     (row,) = given.rows

@@ -162,7 +162,7 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
     if cursor.symbol not in _TYPE_NAMES:
         raise cursor.error("a type")
     token = cursor.advance()
-    name = '"char"' if token.text == '"char"' else token.value  # with quotes, it is another type than without
+    name = '"char"' if token.text == '"char"' else token.value  # "char" and char are different types
     if (name, cursor.symbol) in _SECOND_WORDS:
         name += f" {cursor.advance().value}"
     if cursor.symbol == "(" and cursor.following.symbol != INTEGER and hint_for_type(name) is not None:
@@ -226,5 +226,5 @@ def parse_type_arguments(cursor: Cursor) -> tuple[int, ...]:
 def _type_argument(cursor: Cursor) -> int:
     token = cursor.expect(INTEGER)
     if len(token.value) > _MAX_ARGUMENT_DIGITS:
-        raise SqlSyntaxError("a number after a type is too large", position=token.position)
+        raise SqlSyntaxError("type modifier is too large", position=token.position)
     return int(token.value)

@@ -24,7 +24,7 @@ from mynode.sql.syntax.tokens import IDENTIFIER
 
 QUERY_STARTS: Final = frozenset({"SELECT", "VALUES", "WITH", "TABLE", "("})
 _QUERY_LEVELS: Final = 4
-"""A query counts as this many levels of MAX_NESTING, because it needs so many times the stack of an expression."""
+"""A query counts as this many levels of MAX_NESTING, because it needs that many times the stack of an expression."""
 _SET_POWERS: Final = {"UNION": 1, "EXCEPT": 1, "INTERSECT": 2}
 
 
@@ -68,8 +68,9 @@ def parse_with(cursor: Cursor) -> tuple[ast.CommonTable, ...]:
 def parse_with_changes(
     cursor: Cursor, changes: Mapping[str, Callable[[Cursor], ast.Change]]
 ) -> tuple[ast.CommonTable | ast.CommonChange, ...]:
-    """The same with statements that change rows. `changes` are their parsers, by the first word; without them, such a
-    statement raises `FeatureNotSupportedError`.
+    """Like `parse_with`, but also accepts statements that change rows.
+
+    `changes` maps their first words to their parsers. Without it, they raise `FeatureNotSupportedError`.
     """
     cursor.advance()
     may_recur = cursor.accept("RECURSIVE")
@@ -121,7 +122,7 @@ def _parse_set_operations(
     """
     operands = [_parse_operand(cursor) if left is None else left]
     operator, position = None, cursor.token.position
-    distinct = 0  # the result of the first `distinct` operands together loses its duplicates
+    distinct = 0  # duplicates are removed among the first `distinct` operands
     while (own_power := _SET_POWERS.get(cursor.symbol, 0)) > power:
         token = cursor.advance()
         is_distinct = not cursor.accept("ALL")
@@ -337,7 +338,7 @@ def _parse_as_of(cursor: Cursor) -> None:
             "AS OF SYSTEM TIME takes a version, or a time or an interval in quotes", position=position
         )
     if cursor.as_of is not None and cursor.as_of != time:
-        raise FeatureNotSupportedError("a statement reads one point in time", position=position)
+        raise FeatureNotSupportedError("a statement can read only one point in time", position=position)
     cursor.as_of = time
 
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from mynode.sql.syntax.parser.cursor import Cursor
 
-_PROGRAM: Final = "Send its statements from the program, in one transaction."
-_FUNCTION: Final = "Compute the value in a view, in a generated column or in the program."
+_PROGRAM: Final = "Send its statements from your application, in one transaction."
+_FUNCTION: Final = "Compute the value in a view, in a generated column or in your application."
 _TRIGGER: Final = (
     "Use generated columns, foreign keys with ON DELETE and ON UPDATE, or WITH: "
     "one statement can change several tables."
@@ -24,7 +24,7 @@ REFUSED: Final = {
     "CREATE CAST": ("user-defined casts are", _FUNCTION),
     "CREATE TRIGGER": ("triggers are", _TRIGGER),
     "CREATE EVENT": ("triggers are", _TRIGGER),
-    "CREATE RULE": ("rules are", "Use a view for queries, and change the tables below it."),
+    "CREATE RULE": ("rules are", "Use a view for queries, and change its underlying tables."),
     "CREATE MATERIALIZED": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
     "CREATE UNLOGGED": ("unlogged tables are", "Use an ordinary table."),
@@ -34,11 +34,11 @@ REFUSED: Final = {
         "Functions such as gen_random_uuid() are built in.",
     ),
     "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
-    "CREATE STATISTICS": ("statistics are", "The planner counts the rows by itself."),
+    "CREATE STATISTICS": ("statistics are", "The planner estimates row counts automatically."),
     "CREATE TABLESPACE": ("tablespaces are", "Each node keeps all its data in one directory."),
     "CREATE POLICY": ("policies are", "Use a view with a condition."),
     "INHERITS": (
-        "inheritance of tables is",
+        "table inheritance is",
         "Give each table all its columns, or use foreign keys.",
     ),
     "PARTITION": (
@@ -46,7 +46,7 @@ REFUSED: Final = {
         "Use one table with an index on the column.",
     ),
     "CALL": ("CALL is", _PROGRAM),
-    "CHECKPOINT": ("CHECKPOINT is", "Nodes write checkpoints by themselves."),
+    "CHECKPOINT": ("CHECKPOINT is", "Nodes write checkpoints automatically."),
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),
     "DO": ("DO is", _PROGRAM),
     "IMPORT": ("IMPORT is", "Copy the data with COPY."),
@@ -57,14 +57,14 @@ REFUSED: Final = {
     "REFRESH": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "SECURITY": ("SECURITY is", None),
 }
-"""For each statement what is missing, with its verb, and what to use instead, if there is anything.
+"""For each statement: the missing feature (ending in "is" or "are"), and an alternative if there is one.
 
 After CREATE, ALTER and DROP, the second word counts, and CREATE stands for all three.
 """
 
 
 def refuse(cursor: Cursor, before: str = "") -> None:
-    """Raise `FeatureNotSupportedError` if the next word, after those `before` it, begins a refused statement."""
+    """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement."""
     what, instead = REFUSED.get(f"{before} {cursor.token.value.upper()}".lstrip(), (None, None))
     if what is not None:
         raise cursor.unsupported(what, instead)

@@ -73,7 +73,7 @@ def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole:
 
 
 def _parse_options(cursor: Cursor, lists: dict[str, tuple[ast.Identifier, ...]]) -> dict[str, bool | int | str | None]:
-    """The options of a role. `lists` gets those that name other roles, by their first words."""
+    """The options of a role. `lists` collects the options that name other roles, by their first words."""
     options: dict[str, bool | int | str | None] = {}
     cursor.accept("WITH")
     while True:
@@ -186,7 +186,7 @@ def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedOb
 
 
 def _parse_privileges(cursor: Cursor) -> tuple[ast.Identifier, ...] | None:
-    """`ALL [PRIVILEGES]`, for which this is None, or a list of privileges or roles."""
+    """A list of privileges or roles, or `ALL [PRIVILEGES]`, which returns None."""
     if cursor.accept("ALL"):
         if cursor.token.value == "privileges":
             cursor.advance()

@@ -12,7 +12,7 @@ from mynode.sql.syntax.tokens import END
 def parse_create_schema(cursor: Cursor, position: int) -> ast.CreateSchema:
     """`SCHEMA [IF NOT EXISTS] {name [AUTHORIZATION role] | AUTHORIZATION role}` after CREATE.
 
-    Without a name, the schema has that of the role.
+    Without a name, the schema is named after the role.
     """
     cursor.advance()
     if_not_exists = cursor.accept_words("IF", "NOT", "EXISTS")

@@ -14,7 +14,7 @@ from mynode.sql.syntax.parser.roles import at_owner, parse_owner
 from mynode.sql.syntax.tokens import INTEGER
 
 _NUMBERS: Final = {"increment": "BY", "start": "WITH", "restart": "WITH", "minvalue": "", "maxvalue": "", "cache": ""}
-"""The options with numbers, each with the word that can stand before the number."""
+"""The numeric options, each with the optional word before its number."""
 
 
 def parse_create_sequence(cursor: Cursor, position: int) -> ast.CreateSequence:

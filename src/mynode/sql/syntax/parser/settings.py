@@ -58,7 +58,7 @@ def _parse_set_transaction(cursor: Cursor, position: int) -> ast.SetVariable:
     start = cursor.expect("TRANSACTION").position
     if parse_modes(cursor):
         if not local:
-            raise FeatureNotSupportedError("READ ONLY is supported in single transactions only", position=start)
+            raise FeatureNotSupportedError("READ ONLY can be set only for individual transactions", position=start)
         return ast.SetVariable("transaction_read_only", ("on",), local, position)
     name = "transaction_isolation" if local else "default_transaction_isolation"
     return ast.SetVariable(name, ("serializable",), local, position)

@@ -82,7 +82,7 @@ def _parse_join(cursor: Cursor) -> ast.Join:
     if cursor.accept("USING"):
         using = parse_columns(cursor)
         if cursor.symbol == "AS":
-            raise cursor.unsupported("aliases of joins are")
+            raise cursor.unsupported("join aliases are")
         return ast.Join(kind, right, None, using, natural, position)
     cursor.expect("ON")
     return ast.Join(kind, right, parse_expression(cursor), (), natural, position)
@@ -107,12 +107,12 @@ def _as_table(cursor: Cursor, found: ast.Query | ast.TableReference, position: i
     if isinstance(found, ast.Query):
         return ast.DerivedTable(found, *_parse_alias(cursor), position)
     if cursor.symbol == "AS" or cursor.at_name():
-        raise cursor.unsupported("aliases of joins are")
+        raise cursor.unsupported("join aliases are")
     return found
 
 
 def _parse_parenthesis(cursor: Cursor) -> ast.Query | ast.TableReference:
-    """`(query)` or `(joins)`; at `((` only what follows the inner ones tells which."""
+    """`(query)` or `(joins)`. At `((`, only the text after the inner parentheses tells which."""
     cursor.advance()
     tallest_before = cursor.open(1)
     found: ast.Query | ast.TableReference
@@ -146,7 +146,7 @@ def _parse_lateral(cursor: Cursor) -> ast.DerivedTable | ast.FunctionTable:
 
 
 def _parse_rows_from(cursor: Cursor) -> ast.FunctionTable:
-    """Parse `ROWS FROM (function(...), ...)`, and what can stand after it."""
+    """Parse `ROWS FROM (function(...), ...)`, and what follows it."""
     position = cursor.advance().position
     cursor.advance()
     cursor.expect("(")

@@ -132,7 +132,7 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
 
 
 def _first_word(cursor: Cursor) -> str:
-    return "MERGE" if cursor.token.value == "merge" else cursor.symbol  # which is no keyword
+    return "MERGE" if cursor.token.value == "merge" else cursor.symbol  # MERGE is not a keyword
 
 
 def _parse_data_statement(cursor: Cursor) -> ast.DataStatement:

@@ -191,7 +191,7 @@ def _parse_reference(
 
 
 def _parse_modes(cursor: Cursor) -> tuple[bool, bool]:
-    """`[[NOT] DEFERRABLE] [INITIALLY {DEFERRED | IMMEDIATE}]`. Returns whether it is DEFERRABLE, and is DEFERRED."""
+    """`[[NOT] DEFERRABLE] [INITIALLY {DEFERRED | IMMEDIATE}]`. Returns (deferrable, deferred)."""
     deferrable: bool | None = None
     position = cursor.token.position
     if cursor.symbol == "NOT" and cursor.following.symbol == "DEFERRABLE":
@@ -234,12 +234,12 @@ def _parse_action(cursor: Cursor) -> ast.ReferentialAction:
     if action is ast.ReferentialAction.SET_DEFAULT:
         cursor.expect("DEFAULT")
     if cursor.symbol == "(":
-        raise cursor.unsupported(f"{action.value} of some of the columns is")
+        raise cursor.unsupported(f"{action.value} with a column list is")
     return action
 
 
 def _refuse_modes(cursor: Cursor) -> None:
-    """Raise `FeatureNotSupportedError` for the words of PostgreSQL after a constraint that are not supported yet."""
+    """Raise `FeatureNotSupportedError` for constraint modifiers that are not supported yet."""
     if cursor.symbol in ("DEFERRABLE", "INITIALLY") or (
         cursor.symbol == "NOT" and cursor.following.symbol == "DEFERRABLE"
     ):

@@ -1,4 +1,4 @@
-"""SEARCH and CYCLE, which can follow a recursive query of WITH."""
+"""SEARCH and CYCLE, which can follow a recursive WITH query."""
 
 from __future__ import annotations
 

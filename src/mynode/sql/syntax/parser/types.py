@@ -29,7 +29,7 @@ def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum:
 
 
 def parse_alter_type(cursor: Cursor, position: int) -> ast.AlterType | ast.Maintain:
-    """`{TYPE | DOMAIN} name {action | OWNER TO role}` after ALTER. Types have no owners here."""
+    """`{TYPE | DOMAIN} name {action | OWNER TO role}` after ALTER. OWNER TO has no effect."""
     kind = cursor.advance().value
     name = parse_table(cursor)
     if at_owner(cursor):
