@@ -89,8 +89,8 @@ def overlay(text: str, part: str, start: int, length: int | None = None) -> str:
     """The text with `length` characters from `start` on replaced by `part`. The default length is that of `part`."""
     if start <= 0:
         raise SubstringError("negative substring length not allowed")
-    behind = start - 1 + (len(part) if length is None else length)
-    return concatenate(concatenate(text[: start - 1], part), text[max(behind, 0) :])
+    end = start - 1 + (len(part) if length is None else length)
+    return concatenate(concatenate(text[: start - 1], part), text[max(end, 0) :])
 
 
 def translate(text: str, old: str, new: str) -> str:

@@ -251,14 +251,15 @@ class _Alteration:
             lambda key: name in key.referenced, f"column {name} of table {shown(table.key)}", cascade=action.cascade
         )
         slot = table.columns[dropped].slot
-        owned = [
-            sequence
-            for sequence in owned_by((table.key,), self._tables.catalog)
-            if sequence.belongs_to == (table.key, slot)
-        ]
+        sequences = owned_by((table.key,), self._tables.catalog)
+        owned = [sequence for sequence in sequences if sequence.belongs_to == (table.key, slot)]
         self._dropped_sequences += owned
         for altered in without_defaults(owned, (table.key,), self._tables, cascade=action.cascade):
             self._others[altered.key] = altered
+        self._remove_column(dropped)
+
+    def _remove_column(self, dropped: int) -> None:
+        """Remove a column with its constraints and indexes, and renumber the columns after it."""
         table = self._table
 
         def moved(ordinal: int) -> int:
