@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from tests.support.forked_nodes import run_mynode
@@ -138,4 +139,28 @@ COPY t FROM stdin;
         "COPY 1",
         "4\tfour",
         "COPY 1",
+    ]
+
+
+async def test_a_dump_names_each_missing_feature_once(tmp_path: Path) -> None:
+    script = tmp_path / "dump.sql"
+    script.write_text(
+        """\\restrict key
+-- a comment
+CREATE FUNCTION public.f() RETURNS integer AS $$ SELECT 1; $$ LANGUAGE sql;
+ALTER FUNCTION public.f() OWNER TO postgres;
+CREATE VIEW public."V" AS SELECT public.f();
+ALTER TABLE public."V" OWNER TO postgres;
+TABLE other;
+\\q
+\\unrestrict key
+"""
+    )
+    code, said = await run_mynode("sql", "--embedded", str(tmp_path / "data"), "--keep-going", "-f", str(script))
+    assert code != 0
+    assert re.findall(r"SQLSTATE (\w+)", said) == ["0A000", "42P01", "F0000"]
+    assert said.splitlines()[-3:] == [
+        "4 statements failed because of missing features:",
+        "      4  user-defined functions are not supported yet",
+        "         not created: f, V",
     ]

@@ -32,6 +32,14 @@ class Command(Frozen):
 async def run_command(shell: Shell, line: str) -> None:
     """Run a line such as `\\d accounts;`. Raises `ConfigError` for unknown commands, and errors of its statements."""
     name, _, argument = line.strip().removeprefix("\\").partition(" ")
+    if shell.restriction is not None:
+        if (name, argument) != ("unrestrict", shell.restriction):
+            raise ConfigError("backslash commands are restricted", hint=r"Write \unrestrict with the key of \restrict.")
+        shell.restriction = None
+        return
+    if name == "restrict":  # pg_dump writes this, so that no data in a dump can run as a command.
+        shell.restriction = argument
+        return
     command = COMMANDS.get(name.rstrip(";"))
     if command is None:
         raise ConfigError(f"unknown command \\{name}", hint=r"\? lists the commands.")

@@ -15,6 +15,7 @@ from mynode.observability.logging import log_warnings_only
 from mynode.relation.catalog import FIRST_NAME
 from mynode.shell.formats import Format
 from mynode.shell.printer import Printer
+from mynode.shell.refusals import Refusals
 from mynode.shell.script import run_script
 from mynode.shell.shell import Shell
 from mynode.shell.text_reader import TextReader
@@ -66,7 +67,11 @@ async def _run(options: ShellOptions, script: TextReader | None) -> int:
             await run_interactive(shell)
             return EXIT_DONE
         keeps_going = options.keeps_going and options.command is None
-        if await is_interrupted(shell, script, keeps_going=keeps_going):
+        shell.refusals = Refusals()
+        was_interrupted = await is_interrupted(shell, script, keeps_going=keeps_going)
+        for line in shell.refusals.summary():
+            shell.printer.error_note(line)
+        if was_interrupted:
             return EXIT_INTERRUPTED
         return EXIT_DONE if shell.failure is None else exit_code(shell.failure)
 

@@ -64,6 +64,10 @@ class Printer:
         """Print the error as psql does, with its position in `sql` if it has one."""
         self._errors.print(Text(error_text(error, sql), style="red"), soft_wrap=True)
 
+    def error_note(self, text: str) -> None:
+        """Print a line about earlier errors, where the errors went."""
+        self._errors.print(Text(visible(text)), soft_wrap=True)
+
     def data(self, data: bytes) -> None:
         """Write COPY data unchanged."""
         self._output.write(data.decode())

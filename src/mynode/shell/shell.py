@@ -23,6 +23,7 @@ from mynode.shell.copying import (
     split_command,
 )
 from mynode.shell.printer import Printer
+from mynode.shell.refusals import Refusals
 from mynode.sql.syntax.tokens import split_statements
 
 CANCEL_TIMEOUT_S: Final = 2.0
@@ -39,6 +40,8 @@ class Shell:
         shows_timing: print the duration of each statement.
         shows_trace: print the trace of each statement; the session's setting `tracing` is on then.
         failure: the last error shown, or None.
+        refusals: collects the errors of missing features; None if every error is printed.
+        restriction: the key of `\\restrict`, while commands are turned off.
         last_tag: the last statement's command tag.
     """
 
@@ -51,6 +54,8 @@ class Shell:
         self.shows_trace = False
         self.failure: MyNodeError | None = None
         self.last_tag = ""
+        self.refusals: Refusals | None = None
+        self.restriction: str | None = None
         self._running: trio.CancelScope | None = None
         self._is_cancelling = False
         self._has_contact = False
@@ -164,7 +169,8 @@ class Shell:
     def failed(self, error: MyNodeError, sql: str = "") -> bool:
         """Print the error of a statement or command. Returns False, for the caller to pass on."""
         self.failure = error
-        self.printer.error(error, sql)
+        if self.refusals is None or not self.refusals.add(error, sql):
+            self.printer.error(error, sql)
         return False
 
     async def _execute(self, sql: str) -> Result:
