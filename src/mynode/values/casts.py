@@ -182,6 +182,10 @@ def numeric_to_float(value: Decimal) -> float:
     return nearest
 
 
+def _real_to_integer(value: float, target: SqlType) -> int:
+    return float_to_integer(exact(value), target)
+
+
 def real_to_numeric(value: float) -> Decimal:
     """The REAL as a NUMERIC, rounded to the 6 significant digits that a REAL guarantees."""
     return from_float(value, 6)
@@ -230,7 +234,7 @@ def _with_integers() -> Iterator[Cast]:
         yield Cast(type_, OID, CastLevel.IMPLICIT, check_oid)
         yield Cast(type_, BOOLEAN, CastLevel.EXPLICIT, bool)
         yield Cast(NUMERIC, type_, CastLevel.ASSIGNMENT, partial(numeric_to_integer, target=type_))
-        yield Cast(REAL, type_, CastLevel.ASSIGNMENT, partial(float_to_integer, target=type_))
+        yield Cast(REAL, type_, CastLevel.ASSIGNMENT, partial(_real_to_integer, target=type_))
         yield Cast(FLOAT, type_, CastLevel.ASSIGNMENT, partial(float_to_integer, target=type_))
         yield Cast(BOOLEAN, type_, CastLevel.EXPLICIT, int)
 

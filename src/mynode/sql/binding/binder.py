@@ -273,7 +273,7 @@ class Binder:
         """
         if self._scope.has_source(table):
             source = self._scope.source(table, position)
-            self._use(source.columns, position)
+            self._use(source.all_columns, position)
             return whole_row(source, self._ids.id())
         found = None if self._outer is None else self._outer._whole_row(table, position)
         return found and as_outer(found, columns_in(found))
@@ -329,6 +329,8 @@ class Binder:
         """The entries of a row. In `ROW(t.*, 1)`, each column of `t` is an entry."""
         for entry in row.entries:
             bound = self.bind(entry)
+            if isinstance(entry, ast.WholeRow) and isinstance(bound, Case):  # the optional side of an outer join
+                ((_, bound),) = bound.branches
             yield from entries_of(bound) if isinstance(entry, ast.WholeRow) and bound.type.fields else (bound,)
 
     def _operator(self, symbol: str, operands: Sequence[ast.Expression], position: int) -> Expression:
@@ -522,13 +524,20 @@ class Binder:
         As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
         """
         outer = {node.column for node in walk(call) if isinstance(node, OuterValue)}
-        owner = self
-        if outer and not columns_in(call):
-            while owner._outer is not None and not outer & owner._scope.all_columns():
-                owner = owner._outer
+        owner = self._owner_of(outer | self._results.resolved(columns_in(call))) or self
+        if owner is not self and columns_in(call):
+            raise FeatureNotSupportedError(
+                "a sub-query in an aggregate that uses only columns of an outer query is not supported",
+                position=position,
+                hint="Move the aggregate to the outer query.",
+            )
         if owner.aggregates_in is not None:
             raise GroupingError(f"aggregate functions are not allowed in {owner.aggregates_in}", position=position)
         return call if owner is self else OuterValue(owner._called_from_below(call, position))
+
+    def _owner_of(self, columns: set[PlanColumn]) -> Binder | None:
+        """The binder of the innermost query that has one of the columns."""
+        return self if columns & self._scope.all_columns() else self._outer and self._outer._owner_of(columns)
 
     def _called_from_below(self, call: AggregateCall, position: int) -> PlanColumn:
         """The column for an aggregate that belongs to this query but is written in a sub-query."""

@@ -39,30 +39,41 @@ _SHORT_NAMES: Final = {
 def implied_name(expression: ast.Expression) -> str:
     """The name of a column without an alias, as in PostgreSQL."""
     match expression:
+        case ast.Cast():
+            return _own_name(expression) or _name_of_type(expression.type.name)
+        case ast.Case():
+            return _own_name(expression) or "case"
+        case ast.Subscript():
+            return implied_name(expression.array)
+    return _own_name(expression) or "?column?"
+
+
+def _own_name(expression: ast.Expression | None) -> str | None:
+    """A name that a cast or a CASE around the expression keeps."""
+    match expression:
         case ast.ColumnReference():
             return expression.column
         case ast.FunctionCall():
             return expression.name
         case ast.Cast():
-            name = implied_name(expression.operand)
-            return _name_of_type(expression.type.name) if name == "?column?" else name
+            return _own_name(expression.operand)
         case ast.Case():
-            return "case"
+            return _own_name(expression.otherwise)
         case ast.Exists():
             return "exists"
         case ast.ArrayValue() | ast.ArrayQuery():
             return "array"
         case ast.Field():
-            return expression.name or "?column?"
+            return expression.name
         case ast.WholeRow():
             return expression.table
         case ast.RowValue():
             return "row"
         case ast.Subscript():
-            return implied_name(expression.array)
+            return _own_name(expression.array)
         case ast.ScalarSubquery(query):
             return _name_of_query(query.body)
-    return "?column?"
+    return None
 
 
 def _name_of_type(name: str) -> str:

@@ -72,7 +72,7 @@ def whole_row(source: Source, case_id: int) -> Expression:
     row = row_value([ColumnValue(column) for column in source.columns], [column.name for column in source.columns])
     if not source.optional:
         return row
-    tested = [column for column in source.columns if column in source.key] or source.columns
+    tested = [column for column in source.columns if column in source.key] or source.all_columns
     exists = _joined(Or, tuple(Not(IsNull(ColumnValue(column))) for column in tested))
     return Case(None, case_id, ((exists, row),), Constant(None, row.type), row.type)
 

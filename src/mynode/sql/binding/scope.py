@@ -62,6 +62,7 @@ class Source:
         row_key: the column with the keys of the rows, in a query that claims them (FOR UPDATE).
         qualified: the name with its schema, as in `schema.table.column`; None if there is an alias.
         optional: an outer join can return rows without it, whose columns are all NULL.
+        marker: a hidden column that is NULL only in the rows that an outer join returns without this source.
         is_value: it is a function with one column, so its name means this column rather than a row.
     """
 
@@ -73,6 +74,12 @@ class Source:
     qualified: str | None = None
     optional: bool = False
     is_value: bool = False
+    marker: PlanColumn | None = None
+
+    @property
+    def all_columns(self) -> tuple[PlanColumn, ...]:
+        """The columns, and the marker if there is one."""
+        return self.columns if self.marker is None else (*self.columns, self.marker)
 
     def is_called(self, table: str) -> bool:
         """Whether the column qualifier `table` refers to this source. The qualifier can include a schema."""
@@ -111,7 +118,7 @@ class Scope:
 
     def all_columns(self) -> set[PlanColumn]:
         """All columns, including those that `*` leaves out."""
-        return {column for source in self.sources for column in source.columns}.union(self.visible or ())
+        return {column for source in self.sources for column in source.all_columns}.union(self.visible or ())
 
     def has(self, name: str) -> bool:
         """Whether there is a column with this name that can be used without its source."""

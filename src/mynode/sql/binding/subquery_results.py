@@ -14,7 +14,17 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expression_text import describe_list
-from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, Not, is_nullable, is_volatile
+from mynode.sql.plan.expressions import (
+    Call,
+    Coalesce,
+    ColumnValue,
+    Constant,
+    Expression,
+    Not,
+    PlanColumn,
+    is_nullable,
+    is_volatile,
+)
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, RECORD, SqlType
@@ -49,6 +59,13 @@ class SubqueryResults:
     def keep_only(self, kept: Collection[Expression]) -> None:
         """Forget all results except `kept`. A forgotten sub-query gets a new column if it occurs again."""
         self._known = {key: result for key, result in self._known.items() if result in kept}
+
+    def resolved(self, columns: set[PlanColumn]) -> set[PlanColumn]:
+        """The columns, with each result of a sub-query replaced by the columns that the sub-query uses."""
+        for pending in reversed(self._pending):
+            if pending.column in columns:
+                columns = columns - {pending.column} | pending.needs()
+        return columns
 
     def take_pending(self) -> list[Pending]:
         """The sub-queries since the last call, in the order in which they must run."""

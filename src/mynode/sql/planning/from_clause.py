@@ -57,7 +57,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.syntax import ast
-from mynode.values.types import BIGINT, BYTEA, OID, RECORD, UNKNOWN
+from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,6 +258,10 @@ class FromPlanner:
 
     def _join(self, left: Rows, join: ast.Join, before: tuple[Scope, ...]) -> Rows:
         right = self._reference(join.table, (*before, left.scope))
+        if join.kind in (ast.JoinKind.RIGHT, ast.JoinKind.FULL):
+            left = self._marked(left)
+        if join.kind in (ast.JoinKind.LEFT, ast.JoinKind.FULL):
+            right = self._marked(right)
         both = side_by_side(left.scope, right.scope, join.position)
         scope = Scope(
             (
@@ -278,6 +282,21 @@ class FromPlanner:
         if pending:
             return Rows(_join_with_subqueries(join, left.node, right.node, condition, pending), scope)
         return Rows(self._joined(join.kind, left.node, right.node, condition), scope)
+
+    def _marked(self, rows: Rows) -> Rows:
+        """Gives a query a `Source.marker`, if its rows could otherwise be mistaken for the NULLs of an outer join."""
+        node, (source, *others) = rows.node, rows.scope.sources
+        if (
+            others
+            or isinstance(node, plan.Scan | plan.CatalogRows)
+            or not all(column.nullable for column in source.columns)
+        ):
+            return rows
+        if not isinstance(node, plan.Project):
+            node = plan.Project(node, tuple(map(ColumnValue, node.columns)), node.columns)
+        marker = self._ids.column("*", BOOLEAN, nullable=True, source=source.name)
+        marked = plan.Project(node.input, (*node.values, Constant(True, BOOLEAN)), (*node.columns, marker))
+        return Rows(marked, Scope((replace(source, marker=marker),)))
 
     def _joined_by_name(
         self, join: ast.Join, left: Rows, right: Rows, scope: Scope, names: Sequence[ast.Identifier]
