@@ -11,11 +11,12 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 from weakref import ref
 
 from mynode.base.limits import DECODED_ROWS_BYTES
-from mynode.storage.nodes import Leaf, Record
+from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
 from mynode.storage.tree import Tree
 
 Decode: TypeAlias = Callable[[Sequence[bytes]], list[Any]]
@@ -27,8 +28,42 @@ _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
 
+@dataclass(frozen=True, slots=True)
 class Decoder:
-    """Decodes the values of leaves, and keeps some of the results.
+    """How one scan gets rows: from the cache, or else from `decode_used`, which may skip unused columns."""
+
+    cache: RowCache
+    decode_used: Decode
+
+    def decode(self, values: Sequence[bytes]) -> list[Any]:
+        """The rows for values of any length."""
+        if sum(map(len, values)) > MAX_PART_BYTES:
+            return [row for value in values for row in self.decode_used((value,))]
+        return self.decode_used(values)
+
+    def scan(self, tree: Tree, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
+        """As `ReadView.scan_leaves`, but with rows instead of values."""
+        for leaf, first, end in tree.leaves(low, high, reverse=reverse):
+            if leaf.long or end - first < len(leaf.keys):
+                step = -1 if reverse else 1
+                for part in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
+                    yield _decoded(*part, self.decode_used)
+                continue
+            run = leaf.decoded
+            if not isinstance(run, tuple):
+                run = self.cache.admit(leaf) or _decoded(leaf.keys, leaf.records, self.decode_used)
+            yield (run[0][::-1], run[1][::-1]) if reverse else run
+
+
+def _decoded(keys: list[bytes], records: list[Record], decode: Decode) -> Run:
+    values = [value for _, value in records if value is not None]
+    if len(values) < len(keys):
+        keys = [key for key, (_, value) in zip(keys, records, strict=True) if value is not None]
+    return keys, decode(values)
+
+
+class RowCache:
+    """Decides which leaves keep their rows. Kept rows have all their columns decoded.
 
     Attributes:
         decode: converts values to immutable rows. A row must depend only on the bytes of its value.
@@ -44,37 +79,22 @@ class Decoder:
         self._sizes: OrderedDict[ref[Leaf], int] = OrderedDict()
         self._refusals = 0
 
-    def scan(self, tree: Tree, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """Like `ReadView.scan_leaves`, but with rows instead of values."""
-        for leaf, first, end in tree.leaves(low, high, reverse=reverse):
-            if leaf.long or end - first < len(leaf.keys):
-                step = -1 if reverse else 1
-                for part in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
-                    yield self._decoded(*part)
-                continue
-            run = leaf.decoded
-            if not isinstance(run, tuple):
-                run = self._decoded(leaf.keys, leaf.records)
-                leaf.decoded = run if leaf.decoded is _SCANNED_ONCE and self._admit(leaf, run) else _SCANNED_ONCE
-            yield (run[0][::-1], run[1][::-1]) if reverse else run
-
-    def _decoded(self, keys: list[bytes], records: list[Record]) -> Run:
-        values = [value for _, value in records if value is not None]
-        if len(values) < len(keys):
-            keys = [key for key, (_, value) in zip(keys, records, strict=True) if value is not None]
-        return keys, self.decode(values)
-
-    def _admit(self, leaf: Leaf, run: Run) -> bool:
+    def admit(self, leaf: Leaf) -> Run | None:
+        """Decode and keep the rows of the leaf, if it was scanned before and there is room."""
+        if leaf.decoded is None:
+            leaf.decoded = _SCANNED_ONCE
+            return None
         if self.kept_bytes >= self.limit_bytes:
             self._refusals += 1
             if self._refusals % _REFUSALS_PER_EVICTION == 0:
                 self._evict_oldest()
-            return False
+            return None
+        leaf.decoded = run = _decoded(leaf.keys, leaf.records, self.decode)
         size, entry = self._size_of(run[1]), ref(leaf, self._forget)
         self._forget(entry)  # Another thread may have admitted the same leaf.
         self._sizes[entry] = size
         self.kept_bytes += size
-        return True
+        return run
 
     def _evict_oldest(self) -> None:
         try:

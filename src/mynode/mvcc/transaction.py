@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from itertools import islice
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
@@ -54,16 +54,28 @@ class Transaction:
         view: the attribute is missing between `let_go_of_view` and `see`; the transaction can then only be proposed.
         version: the version of the view.
         database: the database in which its statements look up names.
+        postponed: checks of constraints that wait for the end of the statement; None if they cannot wait.
         take_id: returns an id for a new table or index; if None, ids come from the catalog, which can conflict.
     """
 
-    __slots__ = ("_open_walks", "_reads", "database", "record_reads", "take_id", "version", "view", "writes")
+    __slots__ = (
+        "_open_walks",
+        "_reads",
+        "database",
+        "postponed",
+        "record_reads",
+        "take_id",
+        "version",
+        "view",
+        "writes",
+    )
 
     def __init__(self, view: ReadView, *, record_reads: bool = True) -> None:
         self.see(view)
         self.record_reads = record_reads
         self.database: DatabaseId = FIRST_DATABASE
         self.take_id: Callable[[], int] | None = None
+        self.postponed: dict[Any, None] | None = None
         self.writes = WriteSet()
         self._reads = ReadSet()
         self._open_walks: dict[_Walk, None] = {}

@@ -28,7 +28,7 @@ from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
 from mynode.node.surroundings import Surroundings, Timing
 from mynode.observability.spans import export_spans
-from mynode.relation.records import ROW_DECODER
+from mynode.relation.records import ROW_CACHE
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
@@ -200,5 +200,5 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
 
 def _divide_memory(max_bytes: int) -> int:
     """Set the limit for decoded rows, and return the limit for the page cache."""
-    ROW_DECODER.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 8)
+    ROW_CACHE.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 8)
     return min(PAGE_CACHE_BYTES, max_bytes // 4)

@@ -21,7 +21,7 @@
 | foreign key | name, columns (positions), table, referenced (names); on_delete, on_update (default: NO ACTION),     |
 |             | match_full, deferrable, deferred (default: false). The table is given by its key                     |
 | index       | id, name, columns; unique, constraint, building (default: false), condition (SQL text), included     |
-|             | (positions), classes (operator classes)                                                              |
+|             | (positions), classes (operator classes), deferred (default: false)                                   |
 | key column  | position (-1 for an expression); descending, nulls_first (default: false), expression (SQL text)     |
 
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
@@ -439,6 +439,7 @@ def _encode_index(index: Index) -> _Fields:
             "condition": index.condition,
             "included": index.included,
             "classes": index.classes,
+            "deferred": index.deferred,
         },
         required=("id",),
     )
@@ -457,6 +458,7 @@ def _decode_index(fields: _Fields) -> Index:
         fields.get("condition"),
         fields.get("included", ()),
         fields.get("classes", ()),
+        fields.get("deferred", False),
     )
 
 

@@ -14,14 +14,14 @@ the entry of the first, or conflicts with it.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import count
+from itertools import count, islice
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.computed import Compute, index_expressions
-from mynode.relation.keys import ROW_PREFIX_BYTES, index_prefix
+from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
 from mynode.relation.schema import Index, Table
 from mynode.values.key_codec import column_encoder
 from mynode.values.text import format_text
@@ -181,8 +181,57 @@ class _ComputedEntries(IndexEntries):
         return _with_values(names, [row[ordinal] for ordinal in self._columns])
 
 
+class DeferrableEntries(IndexEntries):
+    """The entries of a DEFERRABLE UNIQUE constraint, which are stored like those of an index that is not unique.
+
+    A writer reads the range of all entries with its values. So two transactions that add the same values conflict.
+    """
+
+    __slots__ = ()
+
+    @property
+    def table(self) -> Table:
+        """The table with the constraint."""
+        return self._table
+
+    def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
+        """Add the row's entry. It is checked at once, unless the statement does that at its end."""
+        transaction.put(self._key(row, row_key), row_key)
+        values = self._values(row)
+        if transaction.postponed is None:
+            self.check(transaction, values)
+        else:
+            transaction.postponed[self, values] = None
+
+    def check(self, transaction: Transaction, values: Row) -> None:
+        """Raises `UniqueViolationError` if several rows have these values in the index's columns."""
+        if self._count(transaction, values) > 1:
+            raise _duplicate(self._table, self.index.name, shown_columns(self._table, self._columns, values))
+
+    def keep(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
+        """A duplicate gets no entry here, because the build checks only rows without one."""
+        if self._count(transaction, self._values(row)) == 0:
+            super().keep(transaction, row, row_key)
+
+    def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
+        transaction.put(self._key(row, row_key), row_key)
+        return self._count(transaction, self._values(row)) <= 1
+
+    def _values(self, row: Row) -> Row:
+        return tuple([row[ordinal] for ordinal in self._columns])
+
+    def _count(self, transaction: Transaction, values: Row) -> int:
+        """The number of entries with these values, but at most 2. NULL equals nothing."""
+        if None in values:
+            return 0
+        low = self.prefix + b"".join([encode(value) for (_, encode), value in zip(self._encoders, values, strict=True)])
+        return len(list(islice(transaction.scan(low, low + ABOVE), 2)))
+
+
 def entries_of(table: Table, index: Index) -> IndexEntries:
     """Access to the entries of an index of any kind."""
+    if index.deferrable:
+        return DeferrableEntries(table, index)
     return _ComputedEntries(table, index) if index.expressions else IndexEntries(table, index)
 
 

@@ -15,28 +15,31 @@ In most tables, the slot of every column is its ordinal. One call of C code then
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 from functools import partial
 from operator import itemgetter
 from struct import Struct
-from typing import Final, TypeAlias
+from types import GenericAlias
+from typing import Any, Final, TypeAlias
 
 import msgpack
+import msgspec
+from msgspec.msgpack import Ext
 
-from mynode.base.limits import MAX_ROW_BYTES, MIB
+from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
-from mynode.mvcc.decoded import Decoder
+from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.relation.schema import Table
 from mynode.values.packing import pack, unpack_value
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import Row, Value
+from mynode.values.types import DATE, INTERVAL, JSON, JSONB, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ, UUID, Row, Value
 
 RecordDecoder: TypeAlias = Callable[[bytes], Row]
 RecordEncoder: TypeAlias = Callable[[Row], bytes]
 
 _ARRAY_CODE: Final = 0xDD
 _ARRAY: Final = Struct(">BI")
-_DECODED_AT_ONCE_BYTES: Final = 1 * MIB
+_SLOW_TYPES: Final = frozenset((NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB))
 
 decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, ext_hook=unpack_value)
 """The values of a record by slot."""
@@ -44,16 +47,39 @@ decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, e
 
 def decode_records(records: Sequence[bytes]) -> list[Row]:
     """The values of many records, in a third of the time: their bytes are joined into one msgpack array of arrays."""
-    if sum(map(len, records)) > _DECODED_AT_ONCE_BYTES:
-        return [decode_record(record) for record in records]
-    rows: tuple[Row, ...] = msgpack.unpackb(
-        _ARRAY.pack(_ARRAY_CODE, len(records)) + b"".join(records), use_list=False, ext_hook=unpack_value
+    return list(msgpack.unpackb(_joined(records), use_list=False, ext_hook=unpack_value))
+
+
+def _joined(records: Sequence[bytes]) -> bytes:
+    return _ARRAY.pack(_ARRAY_CODE, len(records)) + b"".join(records)
+
+
+ROW_CACHE: Final = RowCache(decode_records, estimated_bytes)
+"""Keeps decoded rows for all scans in this process."""
+
+
+def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
+    """Decodes the records of a scan that does not use the columns at these ordinals.
+
+    Creating a NUMERIC or a TIMESTAMP takes as long as decoding dozens of integers, so unused values of such types stay
+    encoded. msgspec can do this for single columns, but it would turn arrays into lists.
+    """
+    columns = table.columns
+    skipped = {columns[ordinal].slot for ordinal in unused if columns[ordinal].type.base in _SLOW_TYPES}
+    if not skipped or any(column.type.base.element is not None for column in columns):
+        return Decoder(ROW_CACHE, decode_records)
+    slots = tuple(Ext | None if slot in skipped else Any for slot in range(table.slots))
+    typed: msgspec.msgpack.Decoder[list[Row]] = msgspec.msgpack.Decoder(
+        GenericAlias(list, GenericAlias(tuple, slots)), ext_hook=lambda code, data: unpack_value(code, bytes(data))
     )
-    return list(rows)
 
+    def decode(records: Sequence[bytes]) -> list[Row]:
+        try:
+            return typed.decode(_joined(records))
+        except msgspec.ValidationError:  # A record from before ADD COLUMN has fewer slots.
+            return decode_records(records)
 
-ROW_DECODER: Final = Decoder(decode_records, estimated_bytes)
-"""Decodes the records of all scans in this process."""
+    return Decoder(ROW_CACHE, decode)
 
 
 def encode_record(values: Row) -> bytes:

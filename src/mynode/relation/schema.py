@@ -168,6 +168,7 @@ class Index(Frozen):
         comment, constraint_comment: as for a `PrimaryKey`.
         classes: the declared operator class of each column; empty if none has one. Only `pg_catalog` uses them.
         condition: SQL text. If it is given, the index has only the rows for which it is TRUE.
+        deferred: the constraint is INITIALLY DEFERRED.
         included: ordinals of the columns of INCLUDE, which have no effect.
     """
 
@@ -182,6 +183,12 @@ class Index(Frozen):
     condition: str | None = None
     included: tuple[int, ...] = ()
     classes: tuple[str | None, ...] = ()
+    deferred: bool = False
+
+    @property
+    def deferrable(self) -> bool:
+        """Whether the constraint is DEFERRABLE. Its index is not unique, because a transaction can hold duplicates."""
+        return self.is_constraint and not self.is_unique
 
     @property
     def expressions(self) -> tuple[str, ...]:

@@ -110,13 +110,15 @@ class IndexBuild:
         once the drop is committed.
         """
         low, run = progress(transaction, table, index), self._run
-        if run is None or run.table != table or run.end <= low:
-            run = self._run = SortedRun(transaction.view, table, index, low)
-        if run.add_batch(transaction):
-            return None
+        if not index.deferrable:  # A sorted run would not find duplicates, because their entries differ.
+            if run is None or run.table != table or run.end <= low:
+                run = self._run = SortedRun(transaction.view, table, index, low)
+            if run.add_batch(transaction):
+                return None
+            low = run.skip(low)
         savepoint = transaction.writes.savepoint()
         try:
-            add_batch(transaction, table, index, run.skip(low), self._rows)
+            add_batch(transaction, table, index, low, self._rows)
         except SqlError as error:
             transaction.writes.rollback_to(savepoint)
             drop_index(transaction, table, index)

@@ -96,7 +96,7 @@ class Runner:
         return self.transaction((yield from open_view(OpenFreshView())), record_reads=False)
 
     def check_deferred(self, block: TransactionBlock) -> Steps[None]:
-        """Check the deferred foreign keys before COMMIT. Raises `ForeignKeyViolationError`."""
+        """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.check`."""
         if block.deferral.has_notes:
             transaction = yield from self.opened(block)
             try:

@@ -53,7 +53,7 @@ class TransactionBlock:
         self.transaction: Transaction | None = None
         self.deferral = Deferral()
         self.holds_view = False
-        self._savepoints: list[tuple[str, Settings]] = []
+        self._savepoints: list[tuple[str, Settings, Deferral]] = []
         self._has_failed = False
         self._end: MyNodeError | None = None
 
@@ -143,14 +143,14 @@ class TransactionBlock:
     # --- savepoints --------------------------------------------------------------------------------------------------
 
     def savepoint(self, name: str, settings: Settings) -> None:
-        """Create a savepoint. It also remembers the settings.
+        """Create a savepoint. It also remembers the settings and the deferred constraints.
 
         If there is already one with this name, it is hidden until the new one is released.
         """
         if len(self._savepoints) == MAX_SAVEPOINTS:
             raise ProgramLimitExceededError(f"a transaction can have at most {MAX_SAVEPOINTS:,} savepoints")
         self._writes.savepoint()
-        self._savepoints.append((name, settings))
+        self._savepoints.append((name, settings, self.deferral.snapshot()))
 
     def rollback_to(self, name: str) -> Settings:
         """Undo all writes after the savepoint. After this, the transaction is no longer failed. Returns the settings of
@@ -163,7 +163,9 @@ class TransactionBlock:
         self._writes.rollback_to(number)
         del self._savepoints[number + 1 :]
         self._has_failed = False
-        return self._savepoints[number][1]
+        _, settings, deferral = self._savepoints[number]
+        self.deferral = deferral.snapshot()
+        return settings
 
     def release(self, name: str) -> None:
         """Remove the savepoint and all later ones. The writes stay."""

@@ -285,7 +285,7 @@ class SqlEngine:
         return compute(context)[: len(used)]
 
     def check_deferred(self, transaction: Transaction, deferral: Deferral) -> None:
-        """Check the deferred constraints before COMMIT. Raises `ForeignKeyViolationError`."""
+        """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.check`."""
         deferral.check(transaction, self.catalog(transaction), at_end=True)
 
     # --- the catalog --------------------------------------------------------------------------------------------------

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any, Final
 
+from msgspec.msgpack import Ext
+
 from mynode.values.documents import Json, Jsonb
 from mynode.values.records import Record
 from mynode.values.types import Row
@@ -13,7 +15,7 @@ from mynode.values.types import Row
 _SAMPLED: Final = 16
 _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
-_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record, tuple))
+_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record, tuple, Ext))
 
 
 def estimated_bytes(rows: Sequence[Row]) -> int:
@@ -32,5 +34,7 @@ def value_bytes(value: Any) -> int:
     if isinstance(value, tuple) and value:
         ends = (value[0], value[-1])[: len(value)]
         return len(value) * (8 + sum(map(value_bytes, ends)) // len(ends))
+    if isinstance(value, Ext):  # a value that a scan left encoded
+        return memoryview(value.data).nbytes
     size: int = value.__sizeof__()
     return size

@@ -185,6 +185,18 @@ def test_writers_go_on_meanwhile(database: SessionDatabase, seed: int, sql: str)
     assert indexes(database)[0].is_ready
 
 
+@pytest.mark.parametrize("last", [0, 99])
+def test_a_deferrable_constraint_finds_a_duplicate_that_changes_meanwhile(database: SessionDatabase, last: int) -> None:
+    writer = database.session()
+    writer.execute(f"UPDATE t SET b = {last} WHERE id = 99")
+    statement = Statement(database, database.session(), "ALTER TABLE t ADD UNIQUE (b) DEFERRABLE")
+    while not statement.is_done:
+        statement.step()
+        writer.execute("UPDATE t SET a = a + 1 WHERE id IN (0, 99)")
+    assert isinstance(statement.error, UniqueViolationError) if last == 0 else indexes(database)[0].is_ready
+    assert check_indexes(database.machine.view()) == []
+
+
 def test_a_row_that_changes_all_the_time_holds_up_nothing(database: SessionDatabase) -> None:
     statement = Statement(database, database.session(), "CREATE INDEX i ON t (a)")
     writer = database.session()

@@ -5,14 +5,19 @@ from __future__ import annotations
 import re
 from datetime import datetime
 from random import Random
+from unittest.mock import patch
 
 import pytest
 
 from mynode.base.errors import QueryMemoryError
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.records import ROW_DECODER
+from mynode.relation import records
+from mynode.relation.records import ROW_CACHE
 from mynode.sql.execution import context
+from mynode.sql.functions import json_reading
+from mynode.values import json_texts
+from mynode.values.packing import unpack_value
 from tests.support.sql_database import SqlDatabase
 
 ROWS = 1_000
@@ -55,12 +60,36 @@ def test_each_view_has_its_own_decoded_rows(database: SqlDatabase) -> None:
 
 
 def test_a_full_cache_makes_room_slowly(database: SqlDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
-    decoder = type(ROW_DECODER)(ROW_DECODER.decode, lambda _: 1)
-    decoder.limit_bytes = 3
-    monkeypatch.setattr("mynode.sql.execution.scan.ROW_DECODER", decoder)
+    cache = type(ROW_CACHE)(ROW_CACHE.decode, lambda _: 1)
+    cache.limit_bytes = 3
+    monkeypatch.setattr("mynode.relation.records.ROW_CACHE", cache)
     for _ in range(5):
         database.rows("TABLE t")
-    assert 2 <= _kept_leaves(database) == decoder.kept_bytes <= 3
+    assert 2 <= _kept_leaves(database) == cache.kept_bytes <= 3
+
+
+def test_unused_columns_are_not_decoded_unless_the_rows_are_kept(database: SqlDatabase) -> None:
+    database.execute("CREATE TABLE n AS SELECT id AS gone, id::numeric AS a, nullif(-id, -1)::numeric AS b FROM t")
+    database.execute("ALTER TABLE n DROP COLUMN gone")
+    with patch.object(records, "unpack_value", wraps=unpack_value) as unpack:
+        assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
+    assert unpack.call_count == ROWS
+    assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
+    assert _kept_leaves(database) > 5
+    database.execute("ALTER TABLE n ADD COLUMN c INTEGER DEFAULT 1")
+    assert database.rows("SELECT min(b), sum(c) FROM n") == [(-ROWS, ROWS)]
+
+
+def test_a_large_document_is_split_only_once(database: SqlDatabase) -> None:
+    document = "jsonb_build_object('a', jsonb_build_array(jsonb_agg(lpad(v::text, 1100))))"
+    values = "(d->'a'->0->>(id - 1))::int, jsonb_array_length(d #> '{a,0}'), d ?| '{a}'"
+    with (
+        patch.object(json_reading, "elements", wraps=json_texts.elements) as arrays,
+        patch.object(json_reading, "members", wraps=json_texts.members) as objects,
+    ):
+        found = database.rows(f"SELECT {values} FROM t, (SELECT {document} AS d FROM t) AS x WHERE id <= 20")
+    assert found == [(number, ROWS, True) for number in range(1, 21)]
+    assert arrays.call_count + objects.call_count <= 5
 
 
 def _kept_leaves(database: SqlDatabase) -> int:

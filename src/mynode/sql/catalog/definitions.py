@@ -84,7 +84,7 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     if column:
         keys = _keys(table, index, pretty=pretty)
         return keys[column - 1] if 0 < column <= len(keys) else ""
-    unique = "UNIQUE " if isinstance(index, PrimaryKey) or index.is_unique else ""
+    unique = "UNIQUE " if isinstance(index, PrimaryKey) or index.is_unique or index.deferrable else ""
     name = shown(table.key) if pretty else f"{quoted(table.schema)}.{quoted(table.name)}"
     columns = index_columns(table, index, pretty=pretty)
     text = f"CREATE {unique}INDEX {quoted(index.name)} ON {name} USING btree ({columns})"
@@ -107,7 +107,7 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
         case PrimaryKey() as key:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
         case Index() as index:
-            return f"UNIQUE ({_names(table, (column.ordinal for column in index.columns))})"
+            return f"UNIQUE ({_names(table, (column.ordinal for column in index.columns))}){_modes(index)}"
         case Check() as check:
             return check_definition(check, pretty=pretty)
         case ForeignKey() as foreign:
@@ -118,8 +118,11 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             for event, action in (("UPDATE", foreign.on_update), ("DELETE", foreign.on_delete)):
                 if action is not ReferentialAction.NO_ACTION:
                     text += f" ON {event} {action.value}"
-            text += " DEFERRABLE" if foreign.deferrable else ""
-            return text + (" INITIALLY DEFERRED" if foreign.deferred else "")
+            return text + _modes(foreign)
+
+
+def _modes(constraint: ForeignKey | Index) -> str:
+    return (" DEFERRABLE" if constraint.deferrable else "") + (" INITIALLY DEFERRED" if constraint.deferred else "")
 
 
 def default_of(table: Table, column: Column) -> str | None:

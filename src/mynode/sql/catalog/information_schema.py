@@ -187,7 +187,9 @@ def _key(table: Table, name: str, kind: str, columns: tuple[int, ...]) -> _Const
 
 def _table_constraint_rows(catalog: Catalog) -> Iterator[Row]:
     for constraint in _constraints(catalog):
-        yield (*_of(catalog, constraint.key), *_of(catalog, constraint.table.key), constraint.kind, "NO", "NO", "YES")
+        of = constraint.table.index(constraint.name) if constraint.kind == "UNIQUE" else constraint.foreign_key
+        modes = ("NO", "NO") if of is None else (_yes(of.deferrable), _yes(of.deferred))
+        yield (*_of(catalog, constraint.key), *_of(catalog, constraint.table.key), constraint.kind, *modes, "YES")
 
 
 def _key_column_rows(catalog: Catalog) -> Iterator[Row]:

@@ -164,7 +164,8 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             types, included, is_ready = column_types(table, index), index.included, index.is_ready
         yield (
             *(relation.oid, objects.oid_of(table.key), len(columns) + len(included), len(columns)),
-            *(isinstance(index, PrimaryKey) or index.is_unique, is_key, True, is_ready, True, True),
+            isinstance(index, PrimaryKey) or index.is_unique or index.deferrable,
+            *(is_key, isinstance(index, PrimaryKey) or not index.deferrable, is_ready, True, True),
             Vector(ordinal + 1 for ordinal in (*(column.ordinal for column in columns), *included)),
             Vector(facts_of(type_).collation for type_ in types),
             Vector(map(operator_class, types, pattern_classes(table, index))),
@@ -187,7 +188,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
             *(constraint.index, *_referenced(of, objects), True, constraint.kind != "c"),
             tuple(ordinal + 1 for ordinal in _constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
-            *((of.deferrable, of.deferred) if isinstance(of, ForeignKey) else (False, False)),
+            *((of.deferrable, of.deferred) if isinstance(of, ForeignKey | Index) else (False, False)),
             0,
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():

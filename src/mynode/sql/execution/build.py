@@ -16,6 +16,7 @@ from typing import Final, assert_never
 
 from mynode.relation.catalog import relation_keys
 from mynode.relation.names import RelationKey, name_of, schema_of, search_path
+from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -56,7 +57,7 @@ from mynode.sql.execution.scan import Given, key_points, key_range, row_at, scan
 from mynode.sql.execution.shared import shared
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.windows import WindowStep, windowed
-from mynode.sql.execution.with_changes import Step, as_before, merged, with_changes
+from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
 from mynode.sql.plan.explain import explain
@@ -106,6 +107,8 @@ class Builder:
         execute = self._statement(node)
         if isinstance(node, plan.SchemaPlan):
             execute = schema_changes.when_settled(execute)
+        elif isinstance(node, plan.DataPlan) and not isinstance(node, plan.Select):
+            execute = checking_unique(execute, self.tables.values())
         if self._keeps_rows:
             execute = letting_go(execute)
         return typed_if_deep(execute) if self._is_deep else execute
@@ -541,7 +544,8 @@ def _below_filter(node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | No
 
 
 def _given(node: plan.Scan) -> Given:
-    return Given(reverse=node.reverse, with_key=node.key is not None, bare=node.bare)
+    decoder = scan_decoder(node.table, node.unused)
+    return Given(reverse=node.reverse, with_key=node.key is not None, bare=node.bare, decoder=decoder)
 
 
 def _computed(node: plan.Filter | plan.Project) -> RowsFunction:

@@ -1,4 +1,4 @@
-"""DEFERRABLE foreign keys, which can be violated until COMMIT or SET CONSTRAINTS ... IMMEDIATE.
+"""DEFERRABLE constraints, which can be violated until COMMIT or SET CONSTRAINTS ... IMMEDIATE.
 
 Each statement checks its references at its end. If a referenced row is missing and the foreign key is deferred, the
 values are noted here instead of raising an error. At COMMIT, each note is checked again: it is an error only if the
@@ -7,25 +7,26 @@ referenced row is still missing and a row still refers to it.
     BEGIN; INSERT INTO book (author) VALUES (7); INSERT INTO author VALUES (7); COMMIT;
            author 7 is missing: note 7                                          author 7 exists: no error
 
-A rollback to a savepoint does not remove notes. At COMMIT, no row refers to their values any more.
+A UNIQUE constraint works the same way: values that several rows have at the end of a statement are noted.
 """
 
 from __future__ import annotations
 
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ObjectInUseError, UndefinedObjectError, WrongObjectTypeError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
+from mynode.relation.indexes import DeferrableEntries
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import ForeignKey
+from mynode.relation.schema import ForeignKey, Index, Table
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.values.types import Row
 
 
 class Deferral:
-    """The references that a transaction must still check, and the effects of its SET CONSTRAINTS.
+    """The values that a transaction must still check, and the effects of its SET CONSTRAINTS.
 
     Invariant: the schema does not change while there are notes, so their names of tables and constraints stay valid.
     """
@@ -33,25 +34,34 @@ class Deferral:
     __slots__ = ("_all", "_named", "_notes")
 
     def __init__(self) -> None:
-        self._notes: dict[tuple[RelationKey, str], set[Row]] = {}
+        self._notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
         self._all: bool | None = None
         self._named: dict[str, bool] = {}
 
     @property
     def has_notes(self) -> bool:
-        """Whether references must still be checked."""
+        """Whether values must still be checked."""
         return bool(self._notes)
 
-    def is_deferred(self, foreign_key: ForeignKey) -> bool:
-        """Whether the foreign key is checked only at COMMIT."""
-        if not foreign_key.deferrable:
-            return False
-        usual = foreign_key.deferred if self._all is None else self._all
-        return self._named.get(foreign_key.name, usual)
+    def snapshot(self) -> Deferral:
+        """The state for a savepoint. A rollback brings back violations, so it must bring back their notes.
 
-    def note(self, reference: Reference, values: Row) -> None:
-        """Note that these referenced values have no row."""
-        self._notes.setdefault((reference.child.table.key, reference.foreign_key.name), set()).add(values)
+        The sets of values are shared. They only grow, and an additional note does no harm.
+        """
+        copy = Deferral()
+        copy._notes, copy._all, copy._named = dict(self._notes), self._all, dict(self._named)
+        return copy
+
+    def is_deferred(self, constraint: ForeignKey | Index) -> bool:
+        """Whether the constraint is checked only at COMMIT."""
+        if not constraint.deferrable:
+            return False
+        usual = constraint.deferred if self._all is None else self._all
+        return self._named.get(constraint.name, usual)
+
+    def note(self, table: Table, constraint: ForeignKey | Index, values: Row) -> None:
+        """Note that rows with these values violate the constraint."""
+        self._notes.setdefault((table.key, constraint), set()).add(values)
 
     def set(self, names: tuple[str, ...] | None, *, deferred: bool, catalog: Catalog) -> None:
         """SET CONSTRAINTS. If `names` is None, it applies to all. Raises `UndefinedObjectError` or
@@ -61,7 +71,7 @@ class Deferral:
             self._all, self._named = deferred, {}
             return
         for name in names:
-            named = [key for table in catalog.tables.values() for key in table.foreign_keys if key.name == name]
+            named = [key for table in catalog.tables.values() for key in _constraints(table) if key.name == name]
             if not named and not any(name in table.constraint_names() for table in catalog.tables.values()):
                 raise UndefinedObjectError(f'constraint "{name}" does not exist')
             if not any(key.deferrable for key in named):
@@ -71,19 +81,21 @@ class Deferral:
     def check(self, transaction: Transaction, catalog: Catalog, *, at_end: bool) -> None:
         """Check the notes of immediate constraints, or all notes at the end of the transaction.
 
-        Raises `ForeignKeyViolationError`.
+        Raises `ForeignKeyViolationError` or `UniqueViolationError`.
         """
-        for (table, name), noted in list(self._notes.items()):
-            child = catalog.tables[table]
-            foreign_key = next(key for key in child.foreign_keys if key.name == name)
-            if not at_end and self.is_deferred(foreign_key):
+        for (key, constraint), noted in list(self._notes.items()):
+            if not at_end and self.is_deferred(constraint):
                 continue
-            reference = Reference(foreign_key, TableRows(child), TableRows(catalog.tables[foreign_key.table]))
-            for values in noted:
-                pause_if_due()
-                if not reference.has_parent(transaction, values) and any(reference.children(transaction, {values: 0})):
-                    raise nothing_referred_to(reference, values)
-            del self._notes[table, name]
+            table = catalog.tables[key]
+            if isinstance(constraint, Index):
+                entries = DeferrableEntries(table, constraint)
+                for values in with_pauses(noted):
+                    entries.check(transaction, values)
+            else:
+                reference = Reference(constraint, TableRows(table), TableRows(catalog.tables[constraint.table]))
+                for values in with_pauses(noted):
+                    _check_reference(transaction, reference, values)
+            del self._notes[key, constraint]
 
     def refuse_schema_change(self) -> None:
         """Raises `ObjectInUseError` if there are notes."""
@@ -92,3 +104,12 @@ class Deferral:
                 "cannot change the schema while a deferred constraint is not satisfied",
                 hint="SET CONSTRAINTS ALL IMMEDIATE shows which one.",
             )
+
+
+def _constraints(table: Table) -> list[ForeignKey | Index]:
+    return [*table.foreign_keys, *(index for index in table.indexes if index.is_constraint)]
+
+
+def _check_reference(transaction: Transaction, reference: Reference, values: Row) -> None:
+    if not reference.has_parent(transaction, values) and any(reference.children(transaction, {values: 0})):
+        raise nothing_referred_to(reference, values)

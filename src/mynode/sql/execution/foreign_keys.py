@@ -153,7 +153,7 @@ class Consequences:
         if deferral is None or not deferral.is_deferred(reference.foreign_key):
             return False
         for values in missing:
-            deferral.note(reference, values)
+            deferral.note(reference.child.table, reference.foreign_key, values)
         return True
 
     def _act(self, reference: Reference, action: ReferentialAction, moves: _Moves) -> None:

@@ -39,7 +39,7 @@ from mynode.sql.execution.runtime import (
     picked,
     reached,
 )
-from mynode.sql.functions.arithmetic import out_of_range
+from mynode.sql.functions.arithmetic import FOR_POSITIVE_DIVISOR, out_of_range
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -259,11 +259,13 @@ class PythonSource:
 
     def _call_text(self, call: Call, arguments: list[str]) -> str:
         function = call.function
-        if function.inline is not None:
-            names = {name: self.temporary() for name in ("t", "u") if f"{{{name}}}" in function.inline}
-            if "{f}" in function.inline:
+        if (inline := function.inline) is not None:
+            if inline in FOR_POSITIVE_DIVISOR and arguments[1].isdigit() and arguments[1] != "0":
+                inline = FOR_POSITIVE_DIVISOR[inline]
+            names = {name: self.temporary() for name in ("t", "u") if f"{{{name}}}" in inline}
+            if "{f}" in inline:
                 names["f"] = self.global_name(function.implementation)
-            return self._paused(call, function.inline.format(*arguments, **names))
+            return self._paused(call, inline.format(*arguments, **names))
         self._takes_long = True
         context = ["c"] if function.takes_context else []
         text = f"{self.global_name(function.implementation)}({', '.join([*context, *arguments])})"

@@ -8,10 +8,10 @@ from typing import Final, TypeAlias
 
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
+from mynode.mvcc.decoded import Decoder
 from mynode.mvcc.transaction import Transaction, runs_of
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import AccessPath, Bound, KeyLimits
-from mynode.relation.records import ROW_DECODER, decode_records
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.values.types import Row
@@ -36,6 +36,7 @@ class Given:
     reverse: bool
     with_key: bool
     bare: bool
+    decoder: Decoder
 
 
 def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) -> Batches:
@@ -53,7 +54,7 @@ def _between(
     rows: TableRows, path: AccessPath | None, low: bytes, high: bytes, give: Given, transaction: Transaction
 ) -> Iterator[list[Row]]:
     if path is None or path.is_primary or give.bare:
-        decoder = None if give.bare else ROW_DECODER
+        decoder = None if give.bare else give.decoder
         runs = transaction.scan_runs(
             low,
             high,
@@ -65,7 +66,7 @@ def _between(
         )
     else:
         found = runs_of(path.rows(transaction, low, high, reverse=give.reverse), _FIRST_STEP, ROWS_PER_BATCH)
-        runs = ((keys, decode_records(records)) for keys, records in found)
+        runs = ((keys, give.decoder.decode(records)) for keys, records in found)
     arrange = rows.arrange
     for keys, values in runs:
         pause_if_due()

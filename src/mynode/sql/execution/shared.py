@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
+from mynode.base.errors import MyNodeError
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import Batches, ExecutionContext
@@ -24,15 +25,29 @@ class _Run:
     batches: Iterator[list[Row]]
     rows: list[Row] = field(default_factory=list)
     held_bytes: int = 0
+    error: MyNodeError | None = None
+
+    def fetch(self, context: ExecutionContext) -> bool:
+        """Add the next batch, if there is one. An error is raised for every use, because CASE may ignore the first."""
+        if self.error is not None:
+            raise self.error.with_traceback(None)
+        try:
+            batch = next(self.batches, None)
+            self.held_bytes += context.memory.keep(batch or ())
+        except MyNodeError as error:
+            self.error = error
+            raise
+        self.rows += batch or ()
+        return batch is not None
 
 
-def shared(source: Batches, key: int, outer: Sequence[int]) -> Batches:
+def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
     """The rows of the source, which runs once for all operators with this key, or once for each outer row.
 
     Args:
         outer: the ids of the outer columns that the source uses.
     """
-    token = (shared, key)
+    token = object() if key is None else (shared, key)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         values = [context.outer[column] for column in outer]
@@ -46,12 +61,8 @@ def shared(source: Batches, key: int, outer: Sequence[int]) -> Batches:
         rows_read = 0
         while True:
             pause_if_due()
-            if rows_read == len(known.rows):
-                batch = next(known.batches, None)
-                if batch is None:
-                    return
-                known.held_bytes += context.memory.keep(batch)
-                known.rows += batch
+            if rows_read == len(known.rows) and not known.fetch(context):
+                return
             portion = known.rows[rows_read : rows_read + ROWS_PER_BATCH]
             rows_read += len(portion)
             yield portion

@@ -6,11 +6,15 @@ writes. Foreign keys are checked at the end.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias
 
 from mynode.base.invariant import unreachable
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import UniqueViolationError
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.indexes import DeferrableEntries
+from mynode.relation.rows import TableRows
 from mynode.sql.execution.changes import merged_twice
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.recursion import FoundRows
@@ -54,6 +58,37 @@ def merged(changes: Sequence[Step]) -> Execute:
         count = sum(_finished(step, context)[1].rows_affected for step in changes)
         _settle(context)
         return Completion(f"MERGE {count}", count)
+
+    return run
+
+
+def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
+    """Checks DEFERRABLE UNIQUE constraints after the changes, which a statement completes before it returns rows."""
+    if not any(index.deferrable for rows in tables for index in rows.table.indexes):
+        return execute
+
+    def run(context: ExecutionContext) -> Execution:
+        transaction, deferral = context.transaction, context.deferral
+        added: dict[tuple[DeferrableEntries, Row], None] = {}
+        transaction.postponed = added
+        try:
+            execution = execute(context)
+            first: list[Row] | Completion = next(execution)
+        except StopIteration as ended:
+            first = ended.value
+        finally:
+            transaction.postponed = None
+        for entries, values in with_pauses(added):
+            try:
+                entries.check(transaction, values)
+            except UniqueViolationError:
+                if deferral is None or not deferral.is_deferred(entries.index):
+                    raise
+                deferral.note(entries.table, entries.index, values)
+        if isinstance(first, Completion):
+            return first
+        yield first
+        return (yield from execution)
 
     return run
 

@@ -127,6 +127,11 @@ def _checked_source(source: str, type_: SqlType) -> str:
 
 _UNSIGNED: Final = "({{t}} {} {{u}} if (({{t}} := {{0}}) >= 0) & (({{u}} := {{1}}) > 0) else {{f}}({{t}}, {{u}}))"
 """Source with a fast path for non-negative integers, which Python divides as SQL does. `&` evaluates both operands."""
+FOR_POSITIVE_DIVISOR: Final = {
+    _UNSIGNED.format(symbol): f"({{t}} {symbol} {{1}} if ({{t}} := {{0}}) >= 0 else {{f}}({{t}}, {{1}}))"
+    for symbol in ("//", "%")
+}
+"""The faster source to use instead if the divisor is a positive constant."""
 
 
 def _of(name: str, types: tuple[SqlType, ...], result: SqlType, run: Implementation, inline: str | None) -> Function:

@@ -23,7 +23,7 @@ from mynode.base.sql_errors import (
     StatementTooComplexError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_reading import INDEX, SCALARS, member
+from mynode.sql.functions.json_reading import INDEX, SCALARS, all_members, member
 from mynode.values.arrays import Array, dimensions
 from mynode.values.documents import Json, Jsonb
 from mynode.values.json_texts import (
@@ -59,7 +59,7 @@ def _contains(outer: str, inner: str) -> bool:
     if outer[0] != inner[0] or inner[0] not in "[{":
         return _comparable(outer) == _comparable(inner)
     if inner[0] == "{":
-        known = dict(members(outer))
+        known = all_members(outer)
         return all(key in known and _contains(known[key], value) for key, value in members(inner))
     parts = list(elements(outer))
     scalars = {_comparable(part) for part in parts if part[0] not in "[{"}
@@ -78,9 +78,7 @@ def _comparable(scalar: str) -> Value:
 
 
 def _keys(document: Jsonb) -> set[str]:
-    """What `?` finds: the keys of an object, the strings in an array, or the only string, all written as strings."""
-    if document.text[0] == "{":
-        return {quoted(key) for key, _ in members(document.text)}
+    """What `?` finds in a document that is not an object: the strings in an array, or the only string."""
     return {document.text, *elements(document.text)}
 
 
@@ -89,6 +87,8 @@ def _has_key(document: Jsonb, key: str) -> bool:
 
 
 def _has_keys(document: Jsonb, keys: Array, decide: Callable[[Iterator[bool]], bool]) -> bool:
+    if document.text[0] == "{":
+        return decide(_has_key(document, key) for key in with_pauses(keys) if key is not None)
     known = _keys(document)
     return decide(quoted(key) in known for key in with_pauses(keys) if key is not None)
 

@@ -12,14 +12,14 @@ array, a step for arrays takes other items as arrays of one element, and parts t
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, Decimal
 from functools import partial
 from itertools import islice
 from typing import Final, TypeAlias, TypeVar
 
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
     DivisionByZeroError,
@@ -42,7 +42,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.functions import numeric
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_reading import member
+from mynode.sql.functions.json_reading import all_elements, member
 from mynode.sql.functions.json_times import TimeItem, order_of_times, read_time, time_text, time_type
 from mynode.sql.functions.regular_expressions import matches_with
 from mynode.sql.functions.series import returning
@@ -241,7 +241,7 @@ class _Search:
             case "[]":
                 yield from self._subscripted(step, item, scope)
             case "size":
-                yield str(sum(1 for _ in elements(text)) if kind == "array" else 1)
+                yield str(len(all_elements(text)) if kind == "array" else 1)
             case "**":
                 yield from self._descendants(item, *step.levels)
             case "?":
@@ -271,19 +271,15 @@ class _Search:
 
     def _subscripted(self, step: Node, item: _Item, scope: _Scope) -> Iterator[_Item]:
         """The elements of an array at the subscripts. In `lax` mode, a non-array counts as an array of one element."""
-        text = item if isinstance(item, str) and item[0] == "[" else None
-        length = 1 if text is None else sum(1 for _ in elements(text))
+        parts: Sequence[_Item] = all_elements(item) if isinstance(item, str) and item[0] == "[" else [item]
+        length = len(parts)
         inner = replace(scope, length=length)
         for first, last in zip(step.operands[::2], step.operands[1::2], strict=True):
             low = self._index(first, inner)
             high = low if last is first else self._index(last, inner)
             if not (self._lax or scope.forgives) and not 0 <= low <= high < length:
                 raise InvalidJsonSubscriptError("jsonpath array subscript is out of bounds")
-            low, high = max(low, 0), min(high, length - 1)
-            if text is not None:
-                yield from islice(elements(text), low, max(high + 1, low))
-            elif low <= high:
-                yield item
+            yield from with_pauses(parts[max(low, 0) : max(high + 1, 0)])
 
     def _index(self, node: Node, scope: _Scope) -> int:
         found = list(islice(self.items(node, scope), 2))

@@ -7,12 +7,12 @@ in one detail: for `->` with a number, a JSONB that is a single value counts as 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
-from functools import cache, lru_cache, partial
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import islice
 from typing import Any, Final
 
-from mynode.base.limits import MIB
+from mynode.base.limits import MIB, PORTION
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
@@ -24,8 +24,11 @@ from mynode.values.types import INTEGER, JSON, JSONB, TEXT, TEXT_ARRAY, SqlType,
 SCALARS: Final = frozenset(("string", "number", "boolean", "null"))
 INDEX: Final = re.compile(r"\s*[+-]?[0-9]{1,10}")
 """An index in a path."""
-_INDEXED_CHARS: Final = range(256, MIB)
-"""Recent documents in this length range have their parts cached, since a query may ask for many parts of each."""
+_SHORT_CHARS: Final = 256
+"""Shorter documents are searched again for each look-up."""
+_KEPT_DOCUMENTS: Final = 8
+_KEPT_BYTES: Final = 64 * MIB
+_STRING_BYTES: Final = 60
 _NEAR_START: Final = 8
 
 
@@ -36,35 +39,63 @@ def as_text(part: str | None) -> str | None:
     return unquoted(part) if part[0] == '"' else part
 
 
-@lru_cache(2)
-def _all_members(text: str) -> dict[str, str]:
-    return dict(members(text))
+class _RecentParts:
+    """The parts of the last few arrays and objects, because a query may ask one document for many of its parts.
+
+    Threads share the list of entries, so it is replaced, never changed.
+    """
+
+    def __init__(self) -> None:
+        self._entries: list[tuple[str, Any, int]] = []
+
+    def find(self, text: str) -> Any:
+        """The kept parts of the document, or None."""
+        entries = self._entries
+        for entry in entries:
+            if entry[0] == text:
+                self._entries = [entry, *[other for other in entries if other is not entry]]
+                return entry[1]
+        return None
+
+    def of(self, text: str) -> Any:
+        """A list of an array's elements, or a dict of an object's members."""
+        parts = self.find(text)
+        if parts is None:
+            parts = list(elements(text)) if kind_of(text) == "array" else dict(members(text))
+            strings = len(parts) * (2 if isinstance(parts, dict) else 1)
+            entries = [(text, parts, 2 * text.__sizeof__() + strings * _STRING_BYTES), *self._entries][:_KEPT_DOCUMENTS]
+            while len(entries) > 1 and sum([size for _, _, size in entries]) > _KEPT_BYTES:
+                entries.pop()
+            self._entries = entries
+        return parts
 
 
-@lru_cache(2)
-def _all_elements(text: str) -> list[str]:
-    return list(elements(text))
+_recent: Final = _RecentParts()
+
+
+def all_elements(text: str) -> Sequence[str]:
+    """The elements of an array; none for other documents."""
+    return _recent.of(text) if len(text) >= _SHORT_CHARS and kind_of(text) == "array" else list(elements(text))
+
+
+def all_members(text: str) -> Mapping[str, str]:
+    """The members of an object; none for other documents."""
+    return _recent.of(text) if len(text) >= _SHORT_CHARS and kind_of(text) == "object" else dict(members(text))
 
 
 def member(text: str, key: str) -> str | None:
     """The value of a key in an object. If the key occurs several times, the last one counts."""
-    if len(text) in _INDEXED_CHARS:
-        return _all_members(text).get(key)
-    found = None
-    for name, value in members(text):
-        if name == key:
-            found = value
-    return found
+    return all_members(text).get(key)
 
 
 def element(text: str, index: int) -> str | None:
     """The element with this index, from 0; negative ones count from the end."""
-    if len(text) in _INDEXED_CHARS and not 0 <= index < _NEAR_START:
-        found = _all_elements(text)
-        return found[index] if -len(found) <= index < len(found) else None
-    if index < 0:
-        index += sum(1 for _ in elements(text))
-    return next(islice(elements(text), index, None), None) if index >= 0 else None
+    if 0 <= index < _NEAR_START and _recent.find(text) is None:
+        first = list(islice(elements(text), index + 1))
+        if sum(map(len, first)) < PORTION:  # Long elements are worth keeping.
+            return first[index] if index < len(first) else None
+    found = all_elements(text)
+    return found[index] if -len(found) <= index < len(found) else None
 
 
 def at_path(text: str, path: Array) -> str | None:
@@ -131,7 +162,7 @@ def _length(document: Json) -> int:
     kind = kind_of(document.text)
     if kind != "array":
         raise InvalidParameterValueError(f"cannot get array length of a {'scalar' if kind in SCALARS else 'non-array'}")
-    return sum(1 for _ in elements(document.text))
+    return len(all_elements(document.text))
 
 
 def _refuse(name: str, document: Json) -> None:

@@ -17,6 +17,7 @@ from mynode.sql.optimizer.join_aggregates import join_aggregates
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
+from mynode.sql.optimizer.keep_results import keep_results
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in
 from mynode.sql.optimizer.order_joins import order_joins
@@ -57,6 +58,7 @@ RULES: Final[tuple[Rule, ...]] = (
     top_n,
     min_max_by_index,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
+    keep_results,  # last: the other rules do not look into kept results
 )
 
 

@@ -37,12 +37,15 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
             return node
         case plan.Scan():
-            return node if wanted or node.key is not None else replace(node, bare=True)
+            if node.key is not None:
+                return node
+            unused = frozenset(ordinal for ordinal, column in enumerate(node.columns) if column not in wanted)
+            return replace(node, unused=unused, bare=not wanted)
         case plan.Sort(first=(Constant(int(first)), None)) if first <= _FEW_ROWS:
             return replace(node, input=_lightened(node.input, wanted | columns_of(expressions(node))))
         case plan.Sort() | plan.Filter(kept=True):
             return replace(node, input=_narrowed(node.input, wanted | columns_of(expressions(node))))
-        case plan.Filter() | plan.Limit() | plan.TiedLimit() | plan.FirstOfEach():
+        case plan.Filter() | plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared(key=None):
             return replace(node, input=_pruned(node.input, wanted | columns_of(expressions(node))))
         case plan.Project():
             return _project(node, wanted)

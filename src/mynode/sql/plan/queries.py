@@ -158,6 +158,7 @@ class Scan:
         table_rows: about how many rows the table has (see `optimizer.table_sizes`).
         reverse: whether the path is read backwards.
         bare: only the number of rows matters: they have no columns, and are counted in an index if one is read.
+        unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
         computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
     """
 
@@ -170,6 +171,7 @@ class Scan:
     table_rows: float = field(default=UNKNOWN_ROWS, compare=False)
     reverse: bool = False
     bare: bool = False
+    unused: frozenset[int] = field(default=frozenset(), compare=False)
     computed: tuple[ComputedPath, ...] = field(default=(), compare=False)
 
     @property
@@ -284,11 +286,11 @@ class Shared(_SameColumns):
     Each use has a node with a plan of its own. Only the first one that is asked for rows runs.
 
     Attributes:
-        key: the same for all uses.
+        key: the same for all uses; None for a result with only one use (see `optimizer.keep_results`).
     """
 
     input: QueryNode
-    key: int
+    key: int | None
 
 
 @dataclass(frozen=True, slots=True)

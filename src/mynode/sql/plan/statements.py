@@ -436,7 +436,7 @@ class CommentOn:
 
 @dataclass(frozen=True, slots=True)
 class SetConstraints:
-    """Sets when DEFERRABLE foreign keys are checked: at COMMIT if `deferred`, else at once. No `names` means ALL."""
+    """Sets when DEFERRABLE constraints are checked: at COMMIT if `deferred`, else at once. No `names` means ALL."""
 
     names: tuple[str, ...] | None
     deferred: bool

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import InvalidColumnReferenceError, UndefinedObjectError
-from mynode.relation.schema import Table
+from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
 from mynode.sql.binding.names import find_column
 from mynode.sql.binding.scope import ColumnIds
@@ -26,6 +27,12 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
     """
     row = ColumnIds().of_table(table, table.name)
     unique = _unique(table, row)
+    if any(index.deferrable and _is_meant(index, table, clause) for index in table.indexes):
+        raise OperationRefusedError(
+            "ON CONFLICT does not support deferrable unique constraints as arbiters",
+            position=clause.position,
+            hint="Name a constraint that is not deferrable, or use MERGE.",
+        )
     if clause.constraint is not None:
         index = table.index(clause.constraint.name)
         if clause.constraint.name not in unique or (index is not None and not index.is_constraint):
@@ -49,6 +56,13 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
             position=clause.position,
         )
     return names
+
+
+def _is_meant(index: Index, table: Table, clause: ast.OnConflict) -> bool:
+    if clause.constraint is not None:
+        return clause.constraint.name == index.name
+    names = {column.value.name if isinstance(column.value, ast.Identifier) else None for column in clause.columns}
+    return not names or names == {table.columns[column.ordinal].name for column in index.columns}
 
 
 def _value(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> Expression:

@@ -278,7 +278,7 @@ class _Alteration:
         self._table = replace(
             table,
             columns=table.columns[:dropped] + table.columns[dropped + 1 :],
-            primary_key=key and PrimaryKey(key.name, tuple(map(moved, key.columns))),
+            primary_key=key and replace(key, columns=tuple(map(moved, key.columns))),
             checks=tuple(kept_checks),
             foreign_keys=tuple(
                 replace(key, columns=tuple(map(moved, key.columns)))

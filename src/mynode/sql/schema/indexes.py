@@ -235,9 +235,10 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
             continue
         index = unique_index(constraint, table, lambda name: name in taken or tables.is_taken(table.schema, name))
         columns = tuple(column.ordinal for column in index.columns)
-        if constraint.name is not None or columns not in said:
+        if constraint.name is not None or index.deferrable or columns not in said:
             indexes.append(index)
             taken.add(index.name)
+        if not index.deferrable:
             said.add(columns)
     return tuple(indexes)
 
@@ -262,7 +263,9 @@ def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str],
     columns = tuple(map(KeyColumn, ordinals))
     defaults = default_names(table.name, [table.columns[ordinal].name for ordinal in ordinals], _CONSTRAINT)
     for name in defaults if constraint.name is None else (constraint.name,):
-        draft = Index(NO_ID, name, columns, is_unique=True, is_constraint=True)
+        draft = Index(
+            NO_ID, name, columns, is_unique=not constraint.deferrable, is_constraint=True, deferred=constraint.deferred
+        )
         if not is_taken(name) or unfinished(table, draft) is not None:
             return draft
     raise DuplicateTableError(f'relation "{constraint.name}" already exists', position=constraint.position)

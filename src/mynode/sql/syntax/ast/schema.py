@@ -163,6 +163,8 @@ class Unique:
     name: str | None
     columns: tuple[Identifier, ...]
     position: int = field(compare=False)
+    deferrable: bool = False
+    deferred: bool = False
 
 
 @dataclass(frozen=True, slots=True)

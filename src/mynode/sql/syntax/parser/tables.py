@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from mynode.base.sql_errors import InvalidTableDefinitionError, SqlSyntaxError
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTableDefinitionError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -147,7 +147,7 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
         constraint = ast.PrimaryKey(name, parse_columns(cursor), position)
     elif cursor.accept("UNIQUE"):
         _refuse_nulls(cursor)
-        constraint = ast.Unique(name, parse_columns(cursor), position)
+        constraint = ast.Unique(name, parse_columns(cursor), position, *_parse_modes(cursor))
     elif cursor.accept("CHECK"):
         constraint = ast.Check(name, _parse_condition(cursor), None, position)
     elif cursor.accept_words("FOREIGN", "KEY"):
@@ -240,10 +240,14 @@ def _parse_action(cursor: Cursor) -> ast.ReferentialAction:
 
 def _refuse_modes(cursor: Cursor) -> None:
     """Raise `FeatureNotSupportedError` for constraint modifiers that are not supported yet."""
-    if cursor.symbol in ("DEFERRABLE", "INITIALLY") or (
-        cursor.symbol == "NOT" and cursor.following.symbol == "DEFERRABLE"
-    ):
-        raise cursor.unsupported("DEFERRABLE is")
+    position = cursor.token.position
+    word = cursor.following.symbol if cursor.symbol == "NOT" else cursor.symbol
+    if word in ("DEFERRABLE", "INITIALLY") and any(_parse_modes(cursor)):
+        raise FeatureNotSupportedError(
+            "DEFERRABLE is supported only for UNIQUE constraints and foreign keys",
+            position=position,
+            hint="Instead of a deferrable primary key, use NOT NULL UNIQUE DEFERRABLE.",
+        )
     if cursor.symbol == "NOT" and cursor.following.value == "valid":
         raise cursor.unsupported("NOT VALID is")
 
@@ -297,9 +301,9 @@ def parse_column_definition(
 
 def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[ast.TableConstraint]) -> bool:
     """A constraint, default or identity of a column. Returns False if nothing of this kind is here."""
+    _refuse_modes(cursor)
     name = _parse_constraint_name(cursor)
     position = cursor.token.position
-    _refuse_modes(cursor)
     if cursor.accept("COLLATE"):
         column.collation = parse_collation(cursor)
     elif cursor.accept_words("NOT", "NULL"):
@@ -310,7 +314,7 @@ def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[
         constraints.append(ast.PrimaryKey(name, (column.name,), position))
     elif cursor.accept("UNIQUE"):
         _refuse_nulls(cursor)
-        constraints.append(ast.Unique(name, (column.name,), position))
+        constraints.append(ast.Unique(name, (column.name,), position, *_parse_modes(cursor)))
     elif cursor.accept("CHECK"):
         constraints.append(ast.Check(name, _parse_condition(cursor), column.name.name, position))
     elif cursor.accept("REFERENCES"):

@@ -1,0 +1,44 @@
+"""Computes an aggregate, a DISTINCT or a LIMIT in a sub-query only once, if it does not depend on the outer row.
+
+    SELECT (SELECT total - t.a FROM (SELECT sum(b) AS total FROM u) AS totals) FROM t
+
+    before  Seq Scan on t                 after  Seq Scan on t
+              SubPlan 1                            SubPlan 1
+              ->  Aggregate                        ->  Materialize
+                    ->  Seq Scan on u                    ->  Aggregate
+                                                               ->  Seq Scan on u
+
+These nodes often read many more rows than they return. The rule also applies to LATERAL and to recursive queries.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from mynode.sql import plan
+from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+
+
+def keep_results(node: plan.QueryNode) -> plan.QueryNode:
+    match node:
+        case plan.Apply() if outer_columns(node.subquery):
+            return replace(node, subquery=_kept(node.subquery))
+        case plan.LookupJoin() | plan.Recursion():
+            return replace(node, right=_kept(node.right))
+    return node
+
+
+def _kept(node: plan.QueryNode) -> plan.QueryNode:
+    """Keeps the results in a plan that runs many times, except where another operator keeps them already."""
+    match node:
+        case plan.Shared() | plan.Filter(kept=True):
+            return node
+        case plan.Apply():
+            return replace(node, input=_kept(node.input))
+        case plan.Join() if not outer_columns(node.right) and outer_columns(node):
+            return replace(node, left=_kept(node.left))
+        case plan.Aggregation() | plan.Distinct() | plan.FirstOfEach() | plan.Limit():
+            if not outer_columns(node) and not is_volatile_plan(node):
+                return plan.Shared(node, None)
+    return change_inputs(node, _kept)
