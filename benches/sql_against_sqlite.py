@@ -3,7 +3,7 @@
 python benches/sql_against_sqlite.py [ROWS]    ROWS of the table that is grouped, 1,000,000 unless said otherwise
 
 Prints seconds of CPU, the best of three runs, and their ratio to sqlite3's. Answers are compared.
-MyNode keeps the decoded rows of tables that are scanned repeatedly; the column "first" shows a run without them.
+MyNode keeps the decoded rows of tables that are scanned repeatedly; the column "first" shows runs without them.
 """
 
 from __future__ import annotations
@@ -114,14 +114,18 @@ def main(big_rows: int) -> None:
 
 
 def _report(name: str, database: Database, ours: Callable[[], list[Any]], theirs: Callable[[], list[Any]]) -> None:
-    for leaf, _, _ in database.view.tree.leaves(b"", None):
-        leaf.decoded = None
-    first_s = _seconds(ours)
+    first_s = min(_first_seconds(database, ours) for _ in range(_TRIES))
     if sorted(ours()) != sorted(theirs()):
         raise SystemExit(f"the answers differ: {name}")
     our_s, their_s = map(min, zip(*[(_seconds(ours), _seconds(theirs)) for _ in range(_TRIES)], strict=True))
     figures = "".join(f" {seconds:10.3f} {seconds / their_s:7.1f}" for seconds in (our_s, first_s))
     print(f"{name:32} {their_s:10.3f}{figures}", flush=True)  # noqa: T201
+
+
+def _first_seconds(database: Database, run: Callable[[], object]) -> float:
+    for leaf, _, _ in database.view.tree.leaves(b"", None):
+        leaf.decoded = None
+    return _seconds(run)
 
 
 def _seconds(run: Callable[[], object]) -> float:

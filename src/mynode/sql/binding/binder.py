@@ -106,6 +106,7 @@ class Binder:
         bare_columns: the columns that are used outside aggregates, with their positions.
         outer_calls: the aggregates of this query that its sub-queries contain, with their columns.
         windows: binds window functions; None if the clause cannot contain any.
+        direct_arguments: the arguments before WITHIN GROUP that use columns, with the positions of their calls.
         groupings: the calls of GROUPING with their positions.
         in_aggregate: whether an aggregate's arguments are being bound.
     """
@@ -113,7 +114,7 @@ class Binder:
     __slots__ = (
         *("_calls", "_ids", "_outer", "_parameters"),
         *("_plan_query", "_previous", "_results", "_scope"),
-        *("aggregates_in", "bare_columns", "groupings", "in_aggregate", "outer_calls", "windows"),
+        *("aggregates_in", "bare_columns", "direct_arguments", "groupings", "in_aggregate", "outer_calls", "windows"),
     )
 
     def __init__(
@@ -138,6 +139,7 @@ class Binder:
         self.bare_columns: list[tuple[PlanColumn, int]] = []
         self.outer_calls: dict[Expression, PlanColumn] = {}
         self.windows: Windows | None = None
+        self.direct_arguments: dict[Expression, int] = {}
         self.groupings: dict[Expression, int] = {}
 
     def with_results_of(self, other: Binder) -> Binder:

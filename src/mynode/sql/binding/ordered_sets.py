@@ -67,6 +67,7 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
         given = [binder.bind(argument) for argument in node.arguments]
     outside = [binder.value(argument) for argument in node.arguments]
     fixed = tuple(argument for argument in outside if columns_in(argument))
+    binder.direct_arguments.update(dict.fromkeys(fixed, node.position))
     if node.name in RANKS:
         counts = _counts(calls, node, given, order, filter_)
         return Call(RANKS[node.name], (*(binder.own_aggregate(each, node.position) for each in counts), *fixed))

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
 from typing import Final
 
-from mynode.base.sql_errors import GroupingError
+from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError
 from mynode.sql import plan
 from mynode.sql.binding.aggregate_calls import GROUPING
 from mynode.sql.binding.binder import Binder
@@ -131,6 +131,16 @@ class Grouping:
             for value, column in zip((*keys, *calls), (*key_columns[: len(keys)], *results), strict=True)
             if value.type is not UNKNOWN  # the type of a constant like 'a' may still be open
         }
+        partial = {
+            column for members in sets for ordinal, column in enumerate(key_columns[:-1]) if ordinal not in members
+        }
+        for argument, position in binder.direct_arguments.items():
+            if partial & columns_in(substitute(argument, self._values.get)):
+                raise FeatureNotSupportedError(
+                    "an argument before WITHIN GROUP can use only keys that are in every grouping set",
+                    position=position,
+                    hint="Write one query for each grouping set, and combine them with UNION ALL.",
+                )
 
     def node(self, rows: plan.QueryNode) -> plan.Aggregation:
         """The aggregation of these rows."""

@@ -22,7 +22,7 @@ from mynode.sql.catalog.show import show_columns, show_indexes, show_view_column
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.queries import QueryPlanner
-from mynode.sql.planning.with_changes import with_changes
+from mynode.sql.planning.with_changes import check_repeatable, with_changes
 from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.comments import plan_comment
 from mynode.sql.schema.foreign_keys import foreign_keys
@@ -140,6 +140,7 @@ class Planner:
             case ast.Merge():
                 queries = self._queries().after_with(statement.common_tables)
                 merges = tuple(self._change(change, queries) for change in statement.changes)
+                check_repeatable(merges, statement.position)
                 return plan.Merge(self._tables.find(statement.table.table), merges)
             case ast.WithChanges():
                 return with_changes(statement, self._queries(), self._change, self._ids)
