@@ -232,7 +232,8 @@ class SqlGenerator:
     def select(self) -> str:
         """Rows in an order that leaves no choice."""
         makers = (self.integer, self.number, self.text, self.boolean)
-        items = ", ".join(self._random.choice(makers)(2) for _ in range(self._random.randint(1, 3)))
+        # Without an alias, PostgreSQL names `CASE … ELSE k END` k, and ORDER BY k would mean that column.
+        items = ", ".join(f"{self._random.choice(makers)(2)} AS c{n}" for n in range(self._random.randint(1, 3)))
         where = f" WHERE {self.condition()}" if self._random.random() < 0.8 else ""
         limit = f" LIMIT {self._random.randint(0, 5)}" if self._random.random() < 0.3 else ""
         offset = f" OFFSET {self._random.randint(0, 3)}" if limit and self._random.random() < 0.5 else ""

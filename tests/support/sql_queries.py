@@ -170,7 +170,8 @@ class QueryGenerator:
         tail = ""
         if grouped := self._chance(0.35):
             scope, tail = self._groups(columns, outer, relations)
-            columns = tuple(leaf for leaf in scope if tail.startswith(f" GROUP BY {leaf.text}"))
+            keys = tail.partition(" HAVING ")[0].removeprefix(" GROUP BY ").split(", ")
+            columns = tuple(leaf for leaf in scope if leaf.text in keys)  # Only all keys together order the groups.
         if self._chance(0.25):
             scope = (*scope, *(self._windowed(columns) for _ in range(3)))
         values = [self._expression(kind, scope, self._random.randint(0, 2), relations) for kind in kinds]
