@@ -116,6 +116,15 @@ def test_transactions_that_create_temporary_tables_do_not_conflict(
     assert len(set(ids)) == len(ids) == 3
 
 
+def test_the_sweeper_does_not_abort_a_migration(cluster: SessionDatabase, session: LocalSession) -> None:
+    cluster.session().execute("CREATE TEMP TABLE n (a SERIAL PRIMARY KEY)")
+    session.execute("BEGIN")
+    ((schema,),) = session.execute("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'pg_temp%'")
+    session.execute("DROP TABLE t")
+    cluster.session().execute(f"DROP SCHEMA IF EXISTS {schema!s} CASCADE")
+    assert session.answer("COMMIT").tag == "COMMIT"
+
+
 def test_a_rollback_undoes_temporary_tables(session: LocalSession) -> None:
     session.execute("BEGIN")
     session.execute("CREATE TEMP TABLE n (a INTEGER)")

@@ -18,7 +18,7 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.counters import NumberPool, Numbers
-from mynode.relation.keys import CATALOG_END
+from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, DATABASES, DATABASES_END, changed_key
 from mynode.sql.binding.names import use_types
 from mynode.sql.catalog.facts import CatalogFacts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
@@ -124,17 +124,28 @@ class ExecutionContext:
 
     def catalog(self) -> Catalog:
         """The catalog as the transaction sees it. All of it enters the read set."""
-        if self.load_catalog is None:
-            raise InvariantViolation("this execution has no catalog")
         if self.transaction.record_reads:
             self.transaction.reads.add_range(CATALOG, CATALOG_END)
+        return self._loaded_catalog()
+
+    def _loaded_catalog(self) -> Catalog:
+        if self.load_catalog is None:
+            raise InvariantViolation("this execution has no catalog")
         return self.load_catalog(self.transaction)
 
     def objects(self) -> CatalogObjects:
-        """The objects in this catalog."""
+        """The objects in the catalog, for system tables and functions.
+
+        All enter the read set, except temporary ones: the end of another session must not abort a migration.
+        """
         objects: CatalogObjects | None = self.kept.get(CatalogObjects)
         if objects is None:
-            objects = self.kept[CatalogObjects] = objects_of(self.catalog())
+            if self.transaction.record_reads:
+                reads = self.transaction.reads
+                reads.add_key(changed_key(self.transaction.database))
+                reads.add_key(ACCESS_CHANGED)
+                reads.add_range(DATABASES, DATABASES_END)
+            objects = self.kept[CatalogObjects] = objects_of(self._loaded_catalog())
             use_types(objects.catalog)  # Definitions are bound before they are shown.
         return objects
 
