@@ -13,6 +13,9 @@ The details of the status contain the same as a `mynode.v1.ErrorDetail`, which g
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
+
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, TypeVar
 
@@ -132,20 +135,25 @@ def handler(
             log.exception("internal error", method=method.route)
             failure = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
             await _fail(stream, ErrorInfo.of(failure))
+        finally:
+            # A Trio task that finishes just as the caller leaves returns its result, and so hides the cancellation.
+            if (task := asyncio.current_task()) is not None and task.cancelling():
+                raise asyncio.CancelledError
 
     return Handler(handle, method.cardinality, method.request, method.response)
 
 
 async def _fail(stream: Stream[Request, ProtoMessage], error: ErrorInfo) -> None:
-    await stream.send_trailing_metadata(
-        status=status_of(error.sqlstate),
-        status_message=error.message,
-        status_details=ErrorDetail(
-            sqlstate=error.sqlstate,
-            position=error.position or 0,
-            hint=error.hint or "",
-            detail=error.detail or "",
-            retryable=error.retryable,
-        ),
-        metadata=trailers_of(error),
-    )
+    with suppress(StreamClosedError):  # The caller has left.
+        await stream.send_trailing_metadata(
+            status=status_of(error.sqlstate),
+            status_message=error.message,
+            status_details=ErrorDetail(
+                sqlstate=error.sqlstate,
+                position=error.position or 0,
+                hint=error.hint or "",
+                detail=error.detail or "",
+                retryable=error.retryable,
+            ),
+            metadata=trailers_of(error),
+        )

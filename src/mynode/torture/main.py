@@ -148,6 +148,7 @@ class _Torture:
             "FAKETIME_TIMESTAMP_FILE": self._clocks[node],
             "FAKETIME_CACHE_DURATION": 1,
             "FAKETIME_DONT_FAKE_MONOTONIC": 1,
+            "FAKETIME_FORCE_MONOTONIC_FIX": 0,  # Otherwise timed waits end at once, and threads spin for Python's GIL.
         }
         return ["env", *(f"{name}={value}" for name, value in settings.items()), *command]
 

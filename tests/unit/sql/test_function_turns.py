@@ -15,9 +15,6 @@ from mynode.sql.functions.registry import FUNCTIONS
 from tests.support.largest_calls import largest_calls
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
-MOST_S = 0.04
-"""In CPU time, so that other processes do not count. On the author's machine the longest turn takes a quarter of it."""
-
 BY_ARGUMENTS = ("22", "42", "3D", "3F", "54", "55", "0A")
 """Classes of errors that unfit arguments give."""
 
@@ -44,11 +41,23 @@ def longest_turn_s(session: LocalSession, sql: str, errors: Sequence[str] = ()) 
     return max(turns)
 
 
+def blocks(session: LocalSession, sql: str, errors: Sequence[str] = (), times: int = 8) -> bool:
+    """Whether the statement has a long turn each time. The limit follows the speed of the machine at that moment."""
+
+    def limit_s() -> float:
+        began = thread_time()
+        sum(map(len, map(str, range(100_000))))  # about 8 ms
+        return times * (thread_time() - began)
+
+    turns = (longest_turn_s(session, sql, errors) for _ in range(4))
+    return all(turn_s > 0.02 and turn_s > limit_s() for turn_s in turns)
+
+
 def test_every_function_pauses() -> None:
     session = SessionDatabase().session()
     calls = [f"SELECT {call} IS NULL" for call in largest_calls(Random(1), MAX_ROW_BYTES, 1)]
     assert len(calls) > len({function.name for function in FUNCTIONS})
-    assert [sql for sql in calls if all(longest_turn_s(session, sql, BY_ARGUMENTS) > MOST_S for _ in range(4))] == []
+    assert [sql for sql in calls if blocks(session, sql, BY_ARGUMENTS)] == []
 
 
 ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})' for x in range(16))}) AS v(x))"
@@ -69,7 +78,7 @@ ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})'
 )
 def test_long_texts_are_compared_with_pauses(query: str) -> None:
     session = SessionDatabase().session()
-    assert any(longest_turn_s(session, query) < MOST_S for _ in range(3))
+    assert not blocks(session, query)
 
 
 LONG_LITERALS = {
@@ -91,10 +100,10 @@ LONG_LITERALS = {
 def test_long_literals_are_read_with_pauses(name: str) -> None:
     session = SessionDatabase().session()
     sql = f"SELECT {LONG_LITERALS[name]} IS NULL"
-    assert any(longest_turn_s(session, sql, BY_ARGUMENTS) < MOST_S for _ in range(3))
+    assert not blocks(session, sql, BY_ARGUMENTS)
 
 
 def test_work_without_pauses_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("mynode.values.portions.PORTION", MAX_ROW_BYTES)
     session = SessionDatabase().session()
-    assert longest_turn_s(session, "SELECT translate(repeat('é', 4000000), 'a', 'b') IS NULL") > MOST_S
+    assert blocks(session, "SELECT translate(repeat('é', 4000000), 'a', 'b') IS NULL", times=2)

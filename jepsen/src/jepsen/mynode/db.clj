@@ -102,6 +102,7 @@
                        :env {:LD_PRELOAD (c/exec :ls (c/lit "/usr/lib/*/faketime/libfaketimeMT.so.1"))
                              :FAKETIME_TIMESTAMP_FILE (file node "clock")
                              :FAKETIME_CACHE_DURATION "1"
+                             :FAKETIME_FORCE_MONOTONIC_FIX "0" ; or threads spin for Python's GIL
                              :FAKETIME_DONT_FAKE_MONOTONIC "1"}}
                       mynode :node :--config (file node "node.toml")))
   (kill! [_ _test node] (signal! node "KILL" :--retry 30))

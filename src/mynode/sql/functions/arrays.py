@@ -103,7 +103,7 @@ def replace_elements(array: Array, old: Value, new: Value) -> Array:
         return tuple(
             [
                 changed(element) if isinstance(element, tuple) else new if order_key(element) == key else element
-                for element in part
+                for element in with_pauses(part)
             ]
         )
 
