@@ -2,9 +2,12 @@
 
 Each system runs five durable nodes on this machine. Every workload runs twice, with all clients at the leader and with
 the clients spread over the nodes, and the better rate counts. Systems whose programs are not on the PATH are left out.
+All get their reads and writes from one program in Go. The system "python" is MyNode with its own client instead.
 """
 
 from __future__ import annotations
+
+from contextlib import AbstractAsyncContextManager
 
 import argparse
 import json
@@ -32,6 +35,7 @@ Load = Callable[[str, int, float, Sequence[str]], Awaitable[float]]
 """Runs a workload with a number of clients, for some seconds, at these addresses. Returns the operations a second."""
 Started = AsyncIterator[tuple[Load, list[str]]]
 """A system's load and its addresses; the leader's comes first."""
+Start = Callable[[Path], AbstractAsyncContextManager[tuple[Load, list[str]]]]
 
 
 def addresses() -> tuple[list[str], list[str]]:
@@ -84,11 +88,11 @@ async def toydb_load(_: str, clients: int, seconds: float, nodes: Sequence[str])
 
 
 @asynccontextmanager
-async def start_mynode(directory: Path) -> Started:
+async def start_mynode(load: Load, directory: Path) -> Started:
     async with real_cluster(directory) as cluster:
         leader = cluster.plan.members[await cluster.wait_for_leader()]
         await cluster.wait_until_caught_up()
-        yield mynode_load, [str(address) for address in sorted(cluster.addresses, key=lambda each: each != leader)]
+        yield load, [str(address) for address in sorted(cluster.addresses, key=lambda each: each != leader)]
 
 
 @asynccontextmanager
@@ -132,8 +136,9 @@ async def start_toydb(directory: Path) -> Started:
         yield toydb_load, await leader_first(nodes, leads)
 
 
-SYSTEMS = {
-    "mynode": (start_mynode, (), ("read", "write", "transfer")),
+SYSTEMS: dict[str, tuple[Start, tuple[str, ...], tuple[str, ...]]] = {
+    "mynode": (partial(start_mynode, partial(go_load, "mynode")), ("go",), ("read", "write")),
+    "python": (partial(start_mynode, mynode_load), (), ("read", "write", "transfer")),
     "etcd": (start_etcd, ("etcd", "go"), ("read", "write")),
     "rqlite": (start_rqlite, ("rqlited", "go"), ("read", "write")),
     "toydb": (start_toydb, ("toydb", "workload"), ("transfer",)),
@@ -154,8 +159,8 @@ async def main(systems: Sequence[str], seconds: float) -> None:
                 for case in (case for case in CASES if case[0] in workloads):
                     # In reverse, so that a single client is at a follower.
                     rates = [await load(*case, seconds, chosen) for chosen in (nodes[:1], nodes[::-1])]
-                    if system == "mynode":
-                        ours[case] = max(rates)
+                    if system in ("mynode", "python"):
+                        ours.setdefault(case, max(rates))
                     ratio = f"{ours[case] / max(rates):17.2f}" if case in ours else ""
                     sys.stdout.write(f"{system:8}{case[0]:9}{case[1]:7}{rates[0]:11,.0f}{rates[1]:10,.0f}{ratio}\n")
 

@@ -1,4 +1,4 @@
-// The load of compare.py for etcd and rqlite: load SYSTEM read|write CLIENTS SECONDS ADDRESS...
+// The load of compare.py for MyNode, etcd and rqlite: load SYSTEM read|write CLIENTS SECONDS ADDRESS...
 //
 // It is written in Go, so that a slow client does not hold these systems back. It prints the operations a second.
 package main
@@ -71,7 +71,7 @@ func rqlite(address string) node {
 }
 
 func main() {
-	connect := map[string]func(string) node{"etcd": etcd, "rqlite": rqlite}[os.Args[1]]
+	connect := map[string]func(string) node{"mynode": mynode, "etcd": etcd, "rqlite": rqlite}[os.Args[1]]
 	reads, clients, duration := os.Args[2] == "read", must(strconv.Atoi(os.Args[3])), must(time.ParseDuration(os.Args[4]+"s"))
 	var nodes []node
 	for _, address := range os.Args[5:] {

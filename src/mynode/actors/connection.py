@@ -40,6 +40,7 @@ class FrontConnection:
         self._parts = trio.Semaphore(CONNECTION_OUTBOX_PARTS)
         """The remaining room in the queue for partial replies."""
         self._refused: list[StatementReply] = []
+        self.overflow: list[StatementReply] = []
         self._members: KnownMembers | None = None
         self._closed = False
 
@@ -70,7 +71,7 @@ class FrontConnection:
             while True:
                 batch.append(self._outbox.receive_nowait())
         except (trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError):
-            refused, self._refused = self._refused, []
+            refused, self._refused, self.overflow = self.overflow + self._refused, [], []
             replies = [reply for reply in batch if reply is not None]
             for reply in replies:
                 if not reply.is_final:
@@ -100,6 +101,15 @@ class FrontConnection:
                 await self._put_final(reply)
             else:
                 await self._put_part(reply)
+        except trio.ClosedResourceError:
+            return
+
+    def post(self, reply: StatementReply) -> None:
+        """See `Connection.post`."""
+        try:
+            self._replies.send_nowait(reply)
+        except trio.WouldBlock:
+            self.overflow.append(reply)
         except trio.ClosedResourceError:
             return
 

@@ -4,6 +4,7 @@
 |----------------|------------------|--------------------------------|------------------------|---------------------|
 | rpc_front      | `FrontMessage`   | services (rpc/), embedded      | `FRONT_INBOX`          | the request refused |
 | sql_session ×n | `SessionRequest` | rpc_front, services            | `limits.SESSION_INBOX` | the request refused |
+| groups         | `Ticket`         | sql_session                    | `limits.MAX_SESSIONS`  | it runs alone       |
 | raft           | `RaftMessage`    | sql_session, hot_lane, peers,  | `RAFT_INBOX`           | asks refused, the   |
 |                |                  | log_store, state_machine,      |                        | rest dropped        |
 |                |                  | checkpointer, peer_link,       |                        |                     |
@@ -32,6 +33,7 @@ even at shutdown: an actor that ends answers its open requests and those in its 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
 
 import trio
@@ -40,7 +42,7 @@ from mynode.actors.mailbox import Reply
 from mynode.actors.ports import PeerMessage, PrecedenceMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, NodeId, ProposalId
+from mynode.base.ids import LogIndex, NodeId, ProposalId, Version
 from mynode.base.limits import MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Outcome
@@ -53,6 +55,9 @@ from mynode.raft.messages import Entry, Message
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply, StatementRequest
 from mynode.session.claims_api import ClaimMessage, ClaimRequest, ClaimResponse
 from mynode.session.lane_api import LaneAnswer, LaneMessage
+from mynode.session.session import Session
+from mynode.session.statistics import StatementCounts
+from mynode.session.steps import WriteResult
 from mynode.storage.raft_log import RaftLog
 
 LOG_INBOX: Final = 1_024
@@ -374,12 +379,18 @@ class Connection(Protocol):
     user_id: int | None
     """See `Identity.login_id`."""
 
+    overflow: list[StatementReply]
+    """Replies from `post` that wait because the client reads too slowly."""
+
     @property
     def user(self) -> str:
         """The authenticated user."""
 
     async def put(self, reply: StatementReply) -> None:
         """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
+
+    def post(self, reply: StatementReply) -> None:
+        """Queue a final reply without waiting. Its statement must have begun while `overflow` was empty."""
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
@@ -389,6 +400,38 @@ class Connection(Protocol):
 
     def shut(self) -> None:
         """Accept no more replies."""
+
+
+class TicketOwner(Protocol):
+    """The session of a `Ticket`. Each method closes the ticket, and does nothing if it is closed already."""
+
+    def finish(self, ticket: Ticket, result: WriteResult, version: Version, now: float) -> None:
+        """The statement has succeeded. `now` is Trio's time."""
+
+    def fail(self, ticket: Ticket, error: MyNodeError) -> None:
+        """The group got no view or no outcome."""
+
+    def take_back(self, ticket: Ticket) -> None:
+        """The statement was certainly not executed, and the session must run it."""
+
+
+@dataclass(slots=True)
+class Ticket:
+    """A statement that may run in a group.
+
+    Attributes:
+        started: when it arrived, by Trio's clock.
+        is_open: whether its session still waits for the group.
+        may_commit: whether its writes are in the group's transaction.
+    """
+
+    owner: TicketOwner
+    session: Session
+    request: StatementRequest
+    counts: StatementCounts
+    started: float
+    is_open: bool = True
+    may_commit: bool = False
 
 
 class Submit(Frozen):

@@ -13,7 +13,6 @@ from mynode.actors.mailbox import Inbox
 from mynode.actors.protocol import Connection, Disconnect, FrontMessage, Submit
 from mynode.actors.sql_session import SqlSessionActor
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
-from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
 from mynode.relation.roles import ALWAYS, SUPERUSER, Roles
@@ -36,11 +35,6 @@ LoadRoles: TypeAlias = Callable[[bool], Awaitable[Roles]]
 async def no_roles(_: bool) -> Roles:
     """The roles of a new cluster."""
     return {role.name: role for role in ALWAYS}
-
-
-class _OpenSession(Frozen):
-    actor: SqlSessionActor
-    inbox: Inbox[StatementRequest]
 
 
 class RpcFrontActor:
@@ -77,7 +71,7 @@ class RpcFrontActor:
         self._refusal = refusal
         """Returns an error if clients should use other nodes. Sessions in a transaction may finish it."""
         self._gone: list[Connection] = []
-        self._sessions: dict[Connection, dict[SessionId, _OpenSession]] = {}
+        self._sessions: dict[Connection, dict[SessionId, SqlSessionActor]] = {}
         self._waiting = 0
         self._running = 0
         self._idle = trio.Event()
@@ -143,7 +137,7 @@ class RpcFrontActor:
         self._draining = True
         for sessions in self._sessions.values():
             for session in sessions.values():
-                session.actor.drain()
+                session.drain()
         await self._all_ended()
 
     async def stop(self) -> None:
@@ -151,7 +145,7 @@ class RpcFrontActor:
         self._stopping = True
         for connection, sessions in self._sessions.items():
             for session in sessions.values():
-                for request in session.actor.stop():
+                for request in session.stop():
                     connection.refuse(request, ShuttingDownError.of_node())
         await self._all_ended()
         for connection in self._sessions:
@@ -166,8 +160,12 @@ class RpcFrontActor:
 
     def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         sessions = self._sessions.get(connection, {})
+        is_usual = not (self._waiting or self._draining or self._stopping) and self._refusal() is None
         for routed, request in enumerate(requests):
-            if self._waiting or request.session_id not in sessions:
+            session = sessions.get(request.session_id)
+            if is_usual and session is not None and type(request) is StatementRequest and session.submit(request):
+                continue
+            if self._waiting or session is None:
                 rest = requests[routed:]
                 if not self._inbox.post(Submit(connection, tuple(rest))):
                     return rest
@@ -181,12 +179,12 @@ class RpcFrontActor:
         session = self._sessions.get(connection, {}).get(request.session_id)
         match request:
             case StatementRequest():
-                is_leaving = self._draining and (session is None or not session.actor.is_in_transaction)
+                is_leaving = self._draining and (session is None or not session.is_in_transaction)
                 if self._stopping or is_leaving:
                     connection.refuse(request, ShuttingDownError.of_node())
                     return
                 refusal = self._refusal()
-                if refusal is not None and (session is None or not session.actor.is_in_transaction):
+                if refusal is not None and (session is None or not session.is_in_transaction):
                     connection.refuse(request, refusal)
                     return
                 if session is None and nursery is not None:
@@ -194,25 +192,25 @@ class RpcFrontActor:
                         connection.refuse(request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
                         return
                     session = self._open(nursery, connection, request.session_id)
-                if session is None or not session.inbox.post(request):
+                if session is None or not session.submit(request):
                     connection.refuse(request, _busy("the session has too many statements waiting"))
             case CancelRequest(sequence=sequence):
                 if session is not None:
-                    session.actor.cancel(sequence)
+                    session.cancel(sequence)
             case CloseRequest(session_id):
                 if session is not None:
                     del self._sessions[connection][session_id]
-                    for waiting in session.actor.stop():
+                    for waiting in session.stop():
                         connection.refuse(waiting, _busy("the session is closed"))
             case _:
                 assert_never(request)
 
-    def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> _OpenSession:
+    def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> SqlSessionActor:
         inbox: Inbox[StatementRequest] = Inbox(SESSION_INBOX)
-        session = _OpenSession(self._make_session(session_id, inbox, connection), inbox)
+        session = self._make_session(session_id, inbox, connection)
         self._sessions.setdefault(connection, {})[session_id] = session
         self._running += 1
-        nursery.start_soon(self._run_session, session.actor.run)
+        nursery.start_soon(self._run_session, session.run)
         return session
 
     async def _run_session(self, run: Callable[[], Awaitable[None]]) -> None:
@@ -234,7 +232,7 @@ class RpcFrontActor:
         gone, self._gone = self._gone, []
         for connection in gone:
             for session in self._sessions.pop(connection, {}).values():
-                session.actor.stop()
+                session.stop()
 
 
 def _busy(why: str) -> NodeBusyError:

@@ -15,7 +15,8 @@ from mynode.actors.alarms import Alarms
 from mynode.actors.driving import back_off, drive
 from mynode.actors.health import Health, Trouble
 from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.protocol import Connection, LaneAsk, RouterMessage
+from mynode.actors.protocol import Connection, LaneAsk, RouterMessage, Ticket
+from mynode.actors.session_door import SessionDoor
 from mynode.actors.state_access import StateAccess
 from mynode.actors.tracer import Tracer
 from mynode.actors.turns import SMALL_BYTES, Seat, Turns
@@ -120,6 +121,7 @@ class SqlSessionActor:
         connection: Connection,
         access: StateAccess,
         lane_router: Inbox[RouterMessage],
+        groups: Inbox[Ticket],
         random: Random,
         timeouts: Timeouts,
         turns: Turns,
@@ -130,6 +132,7 @@ class SqlSessionActor:
         self._session = session
         self._inbox = inbox
         self._connection = connection
+        self._door = SessionDoor(session, inbox, connection, groups, alarms, on_end=self._ended_short)
         self._access = access
         self._lane_router = lane_router
         self._random = random
@@ -170,6 +173,11 @@ class SqlSessionActor:
 
     # --- called by rpc_front ------------------------------------------------------------------------------------------
 
+    def submit(self, request: StatementRequest) -> bool:
+        """Accept a statement. Returns False if too many wait."""
+        is_idle = self._running is None and request.sequence != self._unwanted
+        return self._door.enter(request, is_idle=is_idle, limit_s=self._timeouts.statement_s or inf)
+
     def cancel(self, sequence: int) -> None:
         """Cancel the statement `sequence`, whether it runs or waits. Does nothing if it has ended."""
         if self._running == sequence:
@@ -177,6 +185,8 @@ class SqlSessionActor:
             self._interrupt()
         elif sequence > self._newest:
             self._unwanted = sequence
+            if self._door.ticket is not None and self._door.ticket.request.sequence == sequence:
+                self._door.recall()
 
     def _interrupt(self) -> None:
         self._is_interrupted = True
@@ -207,7 +217,7 @@ class SqlSessionActor:
 
     @property
     def _is_drained(self) -> bool:
-        return self._draining and self._running is None and not self.is_in_transaction
+        return self._draining and self._running is None and self._door.ticket is None and not self.is_in_transaction
 
     def _refuse_waiting(self) -> None:
         for request in self._inbox.close():
@@ -215,6 +225,7 @@ class SqlSessionActor:
 
     def stop(self) -> list[StatementRequest]:
         """Cancel the running statement, because the node or the session ends. Returns the waiting requests."""
+        self._door.recall()
         left = self._inbox.close()
         self._stopping = True
         self._interrupt()
@@ -225,8 +236,10 @@ class SqlSessionActor:
     async def run(self) -> None:
         """Run statements until the session ends."""
         post = trio.lowlevel.current_trio_token().run_sync_soon
+        door = self._door
         self._session.observed(
-            lambda: trio.current_time() - self._started, lambda: post(self.cancel, self._running or 0)
+            lambda: trio.current_time() - (door.ticket.started if door.ticket else self._started),
+            lambda: post(self.cancel, door.ticket.request.sequence if door.ticket else self._running or 0),
         )
         try:
             while True:
@@ -236,7 +249,7 @@ class SqlSessionActor:
                         self._connection.refuse(request, ShuttingDownError.of_node())
                     elif request.runs_ahead and self._succeeded != request.sequence - 1:
                         self._connection.refuse(request, InFailedTransactionError("the statement before it failed"))
-                    else:
+                    elif not self._run_short(request):
                         await self._execute(request)
                 if self._is_drained:
                     self._refuse_waiting()
@@ -278,9 +291,38 @@ class SqlSessionActor:
         view_deadline = self._view_deadline if self._session.holds_view else inf
         self._alarms.set(self._release_idle, min(self._idle_deadline, view_deadline))
 
+    def _run_short(self, request: StatementRequest) -> bool:
+        """Try the shortcut for a statement in a transaction (`session.short`). Returns whether it is done."""
+        if self._session.standing.block is None or self._stopping or request.sequence == self._unwanted:
+            return False
+        if self._connection.overflow or self._turns.is_busy():
+            return False
+        self._started = trio.current_time()
+        try:
+            reply = self._session.run_short(request)
+        except Exception as error:  # If it comes again on the usual way, the client gets it.
+            log.error("internal error", sql=without_literals(request.sql), exception=without_message(error))
+            return False
+        if reply is not None:
+            self._connection.post(reply)
+            self._ended_short(reply, trio.current_time() - self._started)
+            self._give_back()
+        return reply is not None
+
+    def _ended_short(self, reply: StatementReply, seconds: float) -> None:
+        self._newest, self._rows, self._sqlstate = reply.sequence, 0, None
+        self._note_end(reply)
+        self._session.ended(seconds, self._rows, self._sqlstate)
+        if seconds >= self._timeouts.logged_s:
+            self._waits.clear()
+            self._log_slow(seconds)
+        if self._draining and self._is_drained:
+            self._refuse_waiting()
+
     async def _execute(self, request: StatementRequest) -> None:
         self._running = self._newest = request.sequence
-        self._started = trio.current_time()
+        returned, self._door.returned = self._door.returned, None
+        self._started = returned.started if returned and returned.request is request else trio.current_time()
         self._client_ms = request.timeout_ms
         self._limit_ms = 1000 * self._timeouts.statement_s or inf
         self._current = None

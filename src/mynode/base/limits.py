@@ -91,6 +91,9 @@ INDEX_RUN_BYTES: Final = 48 * MIB
 """Rows per batch if their entries are sorted first, and the memory for that; see `relation.sorted_run`."""
 
 # --- the hot lane ---------------------------------------------------------------------------------------------------
+SHORT_STATEMENT_CHARS: Final = 4 * KIB
+SHORT_RESULT_BYTES: Final = 8 * KIB
+"""A statement with a longer text or a larger result does not take the shortcut (`session.short`)."""
 LANE_STATEMENTS: Final = 128
 LANE_BATCH_READS: Final = 2_048
 LANE_BATCH_BYTES: Final = 1 * MIB

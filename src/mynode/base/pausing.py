@@ -18,16 +18,18 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager
 from itertools import chain, count, islice
 from time import perf_counter
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn, TypeVar, TypeVarTuple
 
 from greenlet import GreenletExit, getcurrent, greenlet
 
+from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 
 Effect = TypeVar("Effect")
 Answer = TypeVar("Answer")
 T = TypeVar("T")
+Arguments = TypeVarTuple("Arguments")
 Value = TypeVar("Value")
 
 TURN_S: Final = 0.002
@@ -84,8 +86,24 @@ def _look_closer() -> None:
     worker = getcurrent()
     if isinstance(worker, _Worker):
         worker.pause_if_due()
+    elif _idle.turns_left == 0:
+        raise TooLongError("the work needs a pause")
     else:
+        _idle.turns_left -= 1
         _clock.due = _clock.now() + _clock.turn  # later turns end after this time, and the next calls are fast
+
+
+class TooLongError(MyNodeError):
+    """See `without_pause`."""
+
+
+def without_pause(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+    """Call `work` outside `paced`. It ends with `TooLongError` after one or two turns, instead of pausing."""
+    _idle.turns_left = 1
+    try:
+        return work(*arguments)
+    finally:
+        _idle.turns_left = -1
 
 
 def with_pauses(items: Iterable[T]) -> Iterator[T]:
@@ -196,6 +214,8 @@ class _Idle(threading.local):
 
     def __init__(self) -> None:
         self.workers: list[_Worker] = []
+        self.turns_left = -1
+        """How many more turns may begin in `without_pause`; negative outside of it."""
 
 
 _idle: Final = _Idle()

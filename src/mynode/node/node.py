@@ -16,6 +16,7 @@ import trio
 
 from mynode.actors.alarms import Alarms
 from mynode.actors.checkpointer import CheckpointerActor
+from mynode.actors.groups import GroupsActor
 from mynode.actors.health import Health
 from mynode.actors.hot_lane import HotLaneActor
 from mynode.actors.lane_router import LaneRouterActor
@@ -64,6 +65,7 @@ from mynode.actors.protocol import (
     RaftStatusAsk,
     RouterMessage,
     StateMessage,
+    Ticket,
     TransferAsk,
 )
 from mynode.actors.raft import RaftActor
@@ -91,6 +93,7 @@ from mynode.base.ids import Incarnation, NodeId, SessionId
 from mynode.base.limits import (
     CHECKPOINT_ENTRIES,
     LOG_TAIL_BYTES,
+    MAX_SESSIONS,
     PEER_INBOX_MESSAGES,
 )
 from mynode.machine.machine import Machine, MachineStatus
@@ -174,6 +177,7 @@ class Node:
         self._state_inbox: Inbox[StateMessage] = Inbox(STATE_INBOX)
         self._pages_inbox: Inbox[PagesMessage] = Inbox(PAGES_INBOX)
         self._front_inbox: Inbox[FrontMessage] = Inbox(FRONT_INBOX)
+        self._groups_inbox: Inbox[Ticket] = Inbox(MAX_SESSIONS)
         self._links = self._make_links()
         self._log_store = self._make_log_store(files)
         self.tracer = Tracer(
@@ -369,6 +373,7 @@ class Node:
             connection=connection,
             access=self._access,
             lane_router=self._router_inbox,
+            groups=self._groups_inbox,
             random=random,
             timeouts=self._timeouts,
             turns=self._turns,
@@ -388,6 +393,7 @@ class Node:
             nursery.start_soon(self.raft.run)
             nursery.start_soon(self._lane_router.run)
             nursery.start_soon(self._hot_lane.run)
+            nursery.start_soon(GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns).run)
             nursery.start_soon(self.front.run)
             nursery.start_soon(self.raft.tick, self._timing.tick_ms / 1000, self._surroundings.sleep)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)

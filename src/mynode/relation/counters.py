@@ -140,8 +140,12 @@ class Numbers:
         if self._pool.count(counter) < count:
             raise self._needed(counter, count)
 
-    def _needed(self, counter: int, count: int) -> NumbersNeeded:
+    def give_back(self) -> None:
+        """Return the numbers that were taken, because the execution is undone."""
         for taken_from, numbers in self._taken.items():
             self._pool.give_back(taken_from, numbers)
         self._taken = {}
+
+    def _needed(self, counter: int, count: int) -> NumbersNeeded:
+        self.give_back()
         return NumbersNeeded(counter, count)

@@ -14,9 +14,8 @@ The details of the status contain the same as a `mynode.v1.ErrorDetail`, which g
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
-
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from typing import Final, TypeVar
 
 import structlog

@@ -41,7 +41,7 @@ from random import Random
 
 import structlog
 
-from mynode.base.errors import MyNodeError, QueryMemoryError
+from mynode.base.errors import MyNodeError, OperationRefusedError, QueryMemoryError
 from mynode.base.ids import SessionId
 from mynode.base.invariant import without_message
 from mynode.base.limits import (
@@ -69,6 +69,7 @@ from mynode.session.api import Row, StatementRequest
 from mynode.session.effects import HeadStart, OpenView
 from mynode.session.lane_api import LaneAnswer, LaneRefusal, LaneSettled
 from mynode.session.number_draw import NumberDraw
+from mynode.session.short import NO_SETTINGS, NeedsSessionError
 from mynode.session.steps import Steps, WriteResult, encode_result, go_first, open_view, propose_command
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
@@ -88,10 +89,6 @@ def may_enter(request: StatementRequest, parsed: ParsedStatement) -> bool:
         and request.sequence > 0
         and not request.more
     )
-
-
-class _HoldsUpOthersError(MyNodeError):
-    """Thrown into a statement that has run for too long."""
 
 
 class _Batch:
@@ -159,7 +156,7 @@ class Lane:
         """
         self._turns += 1
         if self._last_turn is not None and self._turns >= self._last_turn:
-            raise _HoldsUpOthersError("the statement takes too long for the hot lane")
+            raise NeedsSessionError("the statement takes too long for the hot lane")
 
     def run(self, requests: Sequence[StatementRequest]) -> Steps[list[LaneAnswer]]:
         """Run a batch. Returns the answers to the first requests, in their order: at least one, and as many as the
@@ -292,7 +289,7 @@ class Lane:
             return self._execute(request, batch)
         except NumbersNeeded as needed:
             return needed
-        except _HoldsUpOthersError:
+        except (NeedsSessionError, OperationRefusedError):  # `currval` knows only numbers of its own session.
             return None
         except (ProgramLimitExceededError, QueryMemoryError):  # perhaps caused by the rest of the batch
             return None
@@ -322,6 +319,7 @@ class Lane:
             random=self._random,
             clock=self._now,
             numbers=Numbers(self._engine.numbers, last_numbers),
+            settings=NO_SETTINGS,
         )
         run = prepared.run(context)
         rows: list[Row] = []

@@ -36,6 +36,7 @@ from mynode.mvcc.validation import conflict
 from mynode.session.api import Completion, Row, StatementRequest
 from mynode.session.claims_api import ClaimResponse, ClaimVerdict, ClaimWait
 from mynode.session.effects import Claim, OpenView
+from mynode.session.hot_tables import HotTables
 from mynode.session.runner import Runner
 from mynode.session.settings import Settings
 from mynode.session.steps import Steps, open_view
@@ -57,6 +58,12 @@ _WAITS: Final = {
 def locks(parsed: ParsedStatement) -> bool:
     """Whether this is a query with FOR UPDATE or FOR SHARE."""
     return isinstance(parsed.ast, ast.Query) and bool(parsed.ast.locking)
+
+
+def has_read_first(transaction: Transaction, hot_tables: HotTables) -> bool:
+    """Whether it has just read a hot row. A claim would be in vain: if that row changes, the transaction fails."""
+    last_read = next(reversed(transaction.reads.keys), b"")
+    return last_read in hot_tables and last_read not in transaction.writes.values
 
 
 class Locking:
@@ -114,9 +121,7 @@ class Locking:
             return self._runner.changed_rows(request, parsed, trial, block.now)
 
         transaction = yield from self._runner.opened(block)
-        last_read = next(reversed(transaction.reads.keys), b"")
-        if last_read in self._runner.standing.hot_tables and last_read not in transaction.writes.values:
-            # The row was already read, so waiting for a change to it would end in a conflict anyway.
+        if has_read_first(transaction, self._runner.standing.hot_tables):
             return
         try:
             yield from self._claim(block, find, ClaimWait.WAIT, is_shared=False)

@@ -15,28 +15,30 @@ from random import Random
 from typing import Final
 
 from mynode.base.errors import MyNodeError, SnapshotTooOldError
-from mynode.base.ids import SessionId
+from mynode.base.ids import SessionId, Version
+from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
-from mynode.session.api import Completion, StatementRequest, TransactionStatus
+from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
 from mynode.session.effects import Limit
 from mynode.session.explicit import ExplicitTransactions
-from mynode.session.locking import Locking, locks
+from mynode.session.locking import Locking, has_read_first, locks
 from mynode.session.runner import Runner, as_of
+from mynode.session.short import Shortcut
 from mynode.session.standing import Standings
 from mynode.session.state_control import StateControl
+from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
-from mynode.values.interval_texts import use_interval_style
-from mynode.values.time_zones import use_session_zone
 
+_OPEN: Final = TransactionStatus.OPEN
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
     ast.CreateTableAs: "table",
@@ -80,9 +82,11 @@ class Session:
         self._engine = engine
         self._random = random
         self._standings = standings
-        self._standing = standings.new(user, user_id)
-        runner = Runner(session_id, engine=engine, now=now, random=random, standing=self._standing)
+        self.standing = standings.new(user, user_id)
+        runner = Runner(session_id, engine=engine, now=now, random=random, standing=self.standing)
         self._runner = runner
+        self._shortcut: Shortcut | None = None
+        """For the open transaction, until a statement takes the usual way."""
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner)
         self._cursors = CursorControl(runner)
@@ -91,17 +95,17 @@ class Session:
 
     def end(self) -> None:
         """Call this after the last statement."""
-        self._standing.end()
+        self.standing.end()
 
     @property
     def transaction_status(self) -> TransactionStatus:
         """Whether the session is in a transaction, and whether that transaction has failed."""
-        return self._standing.transaction_status
+        return self.standing.transaction_status
 
     @property
     def can_time_out(self) -> bool:
         """Whether there is a transaction that `time_out_transaction` would end."""
-        block = self._standing.block
+        block = self.standing.block
         return block is not None and block.can_time_out
 
     def idle_timeout_s(self, default_s: float) -> float:
@@ -110,10 +114,10 @@ class Session:
 
         A transaction that has only read can stay: it costs little more than its view, and it can release that.
         """
-        block = self._standing.block
+        block = self.standing.block
         if block is None or not block.can_time_out:
             return inf
-        own_ms = self._standing.state.settings.milliseconds("idle_in_transaction_session_timeout")
+        own_ms = self.standing.state.settings.milliseconds("idle_in_transaction_session_timeout")
         if own_ms:
             return own_ms / 1000
         return default_s if block.transaction is not None and block.transaction.writes else inf
@@ -131,41 +135,48 @@ class Session:
 
         The next statement fails with `why`. Call this between two statements.
         """
-        self._standing.end_transaction(why)
+        self._shortcut = None
+        self.standing.end_transaction(why)
 
     @property
     def held_bytes(self) -> int:
         """See `Standing.held_bytes`."""
-        return self._standing.held_bytes
+        return self.standing.held_bytes
 
     @property
     def is_holding(self) -> bool:
         """Whether there is a transaction or a cursor that `end_transaction` would end."""
-        return self._standing.block is not None or len(self._standing.cursors) > 0
+        return self.standing.block is not None or len(self.standing.cursors) > 0
 
     @property
     def holds_view(self) -> bool:
         """Whether the session's transaction has a view of the data."""
-        block = self._standing.block
+        block = self.standing.block
         return block is not None and block.holds_view
 
     def let_go_of_view(self) -> None:
         """See `Standing.let_go_of_view`."""
-        self._standing.let_go_of_view()
+        self.standing.let_go_of_view()
 
     def observed(self, elapsed_s: Callable[[], float], cancel: Callable[[], None]) -> None:
         """Register the actor's callbacks, which return the age of the running statement and cancel it."""
-        self._standing.activity.elapsed_s, self._standing.activity.cancel = elapsed_s, cancel
+        self.standing.activity.elapsed_s, self.standing.activity.cancel = elapsed_s, cancel
+
+    def began(self, request: StatementRequest) -> None:
+        """Show the statement to other sessions."""
+        activity = self.standing.activity
+        activity.sql, activity.is_running = request.sql, True
 
     def ended(self, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count the statement that `execute` has begun. `sqlstate` is its error code, if it failed."""
-        activity = self._standing.activity
+        activity = self.standing.activity
         activity.is_running = False
-        self._standings.statistics.add(activity.sql, seconds, rows, sqlstate)
+        statistics = self._standings.statistics
+        statistics.add(statistics.counts_of(activity.sql), seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
-        text, standing = self._standings.statistics.counts_of(self._standing.activity.sql).text, self._standing
+        text, standing = self._standings.statistics.counts_of(self.standing.activity.sql).text, self.standing
         try:
             use_identity(standing.identity)
             use_search_path(standing.search_path)
@@ -178,12 +189,13 @@ class Session:
 
         Before the first step, the session already follows the client's request: see `Standing.follow`.
         """
-        self._standing.follow(request.transaction)
-        self._standing.activity.sql, self._standing.activity.is_running = request.sql, True
-        return self._traced_steps(request) if self._standing.is_tracing else self._steps(request)
+        self.standing.follow(request.transaction)
+        self._shortcut = None
+        self.began(request)
+        return self._traced_steps(request) if self.standing.is_tracing else self._steps(request)
 
     def _traced_steps(self, request: StatementRequest) -> Steps[None]:
-        standing = self._standing
+        standing = self.standing
         trace = standing.tracing = Trace(self._runner.now, self._random)
         try:
             yield from trace.follow(self._steps(request))
@@ -194,7 +206,7 @@ class Session:
             standing.tracing = None
 
     def _steps(self, request: StatementRequest) -> Steps[None]:
-        standing = self._standing
+        standing = self.standing
         was_in_block = standing.block is not None
         if request.state is not None:
             try:
@@ -203,10 +215,7 @@ class Session:
                 yield self._runner.refusal(request, error)
                 return
         try:
-            use_identity(standing.identity)
-            use_session_zone(standing.time_zone)
-            use_interval_style(standing.interval_style)
-            use_search_path(standing.search_path)
+            standing.set_variables()
             if (timeout_ms := standing.timeout_ms) is not None:
                 yield Limit(timeout_ms)
             parsed = self._engine.parse(request.sql)
@@ -234,7 +243,7 @@ class Session:
 
     def _run(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Hand the statement to the part of the session that runs statements of its kind."""
-        control, standing = parsed.control, self._standing
+        control, standing = parsed.control, self.standing
         block = standing.block
         if control is not None:
             if isinstance(control, ast.TransactionControl):
@@ -260,12 +269,12 @@ class Session:
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:
         """Run the statement, and reply with its trace instead of its result."""
-        trace = self._standing.tracing = Trace(self._runner.now, self._random)
+        trace = self.standing.tracing = Trace(self._runner.now, self._random)
         try:
             steps = self._run(replace(request, sql=control.text), self._engine.parse(control.text))
             yield from trace.follow(steps, replies=False)
         finally:
-            self._standing.tracing = None
+            self.standing.tracing = None
         self._standings.traced(trace, control.text)
         rows = yield from collect(trace)
         yield self._runner.done(request, WriteResult(Completion("EXPLAIN", -1), COLUMNS, rows), request.floor)
@@ -275,3 +284,62 @@ class Session:
     ) -> Steps[None]:
         yield from self._locking.claim_changes(request, parsed, block)
         yield from self._explicit.run(request, parsed, block)
+
+    # --- the shortcut: see `session.short` ----------------------------------------------------------------------------
+
+    def _if_short(self, request: StatementRequest) -> StatementCounts | None:
+        """The statement's counts, if it should try the shortcut."""
+        standing = self.standing
+        if request.is_retry or request.more or request.portal or not request.timeout_ms or standing.temporary:
+            return None
+        if request.state is not None or request.declared is not None or standing.is_tracing:
+            return None
+        counts = self._standings.statistics.known(request.sql)
+        if counts is None or counts.kind == "other" or len(request.sql) > SHORT_STATEMENT_CHARS:
+            return None
+        if counts.detours:
+            counts.detours -= 1
+            return None
+        return counts
+
+    def for_group(self, request: StatementRequest) -> StatementCounts | None:
+        """The statement's counts, if it may join a group. No other statement of the session may run or wait."""
+        if request.transaction or request.runs_ahead or self.standing.block is not None:
+            return None
+        return self._if_short(request)
+
+    def shortcut(self, view: ReadView, *, writes: bool) -> Shortcut:
+        """The shortcut for a group, with a new transaction in this session's database."""
+        transaction = self._runner.transaction(view, record_reads=writes)
+        return Shortcut(self._engine, transaction, self._runner.now(), self._runner.now, self._random)
+
+    def run_short(self, request: StatementRequest) -> StatementReply | None:
+        """Run a statement in the open transaction. Returns its only reply, or None if it must take the usual way."""
+        standing = self.standing
+        block = standing.block
+        if block is None or not block.holds_view or block.transaction is None or block.status is not _OPEN:
+            return None
+        if request.transaction not in (None, block.number) or (counts := self._if_short(request)) is None:
+            return None
+        transaction, hot = block.transaction, standing.hot_tables
+        if self._shortcut is None:
+            self._shortcut = Shortcut(self._engine, transaction, block.now, self._runner.now, self._random)
+        if counts.kind == "select":
+            result = self._shortcut.read(standing, request)
+        elif block.is_read_only or (hot and counts.kind != "insert" and not has_read_first(transaction, hot)):
+            return None
+        else:
+            result = self._shortcut.write(standing, request)
+        if result is None:
+            counts.was_unfit()
+            return None
+        self.began(request)
+        return self.short_reply(request, result, transaction.version)
+
+    def short_reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
+        """The reply to a statement that has taken the shortcut."""
+        return self._runner.done(request, result, version).reply
+
+    def short_failure(self, request: StatementRequest, error: MyNodeError) -> StatementReply:
+        """The reply if its group got no view or no outcome."""
+        return self._runner.error(request, error, retryable=error.retryable).reply

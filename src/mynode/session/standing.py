@@ -19,6 +19,7 @@ state that it knows.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextvars import Context
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, tzinfo
 from random import Random
@@ -30,8 +31,8 @@ from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MIB
 from mynode.base.measures import Measures
 from mynode.base.sql_errors import CannotChangeSettingError, InsufficientPrivilegeError, NoActiveTransactionError
 from mynode.relation.catalog import FIRST_NAME
-from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, with_temporary
-from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity
+from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
+from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import TransactionStatus
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.hot_tables import HotTables
@@ -41,7 +42,8 @@ from mynode.session.statistics import Statistics
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.catalog.tables import STATEMENTS_TABLE
-from mynode.values.interval_texts import USUAL_STYLE
+from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
+from mynode.values.time_zones import use_session_zone
 from mynode.values.types import Row
 
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
@@ -155,11 +157,14 @@ class Standing:
         "_login_path",
         "_others",
         "_told_state",
+        "_variables",
+        "_variables_of",
         "activity",
         "block",
         "cursors",
         "hot_tables",
         "last_numbers",
+        "meaning",
         "number",
         "state",
         "temporary",
@@ -182,6 +187,25 @@ class Standing:
         self.temporary: str | None = None
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
+        self._variables = Context()
+        self._variables_of: SessionState | None = None
+        self.meaning: object = None
+        """The settings on which a plan and its privileges depend, as of the last call of `variables`."""
+
+    def set_variables(self) -> None:
+        """Set the context variables through which the SQL engine sees the session's settings."""
+        use_identity(self.identity)
+        use_session_zone(self.time_zone)
+        use_interval_style(self.interval_style)
+        use_search_path(self.search_path)
+
+    def variables(self) -> Context:
+        """A context with these variables, for use in any task. The session must not have temporary tables."""
+        if self._variables_of is not self.state:
+            self._variables.run(self.set_variables)
+            self._variables_of = self.state
+            self.meaning = self.identity, self.time_zone, self.interval_style, self.search_path
+        return self._variables
 
     def end(self) -> None:
         """Call this at the end of the session."""

@@ -12,14 +12,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.measures import KINDS, Measures
 from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.similar import shape_of, without_literals
 
 STATEMENTS_KEPT: Final = 5_000
+_MOST_DETOURS: Final = 256
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class StatementCounts:
     """The runs of similar statements. `kind` is a key of `Measures.statements`."""
 
@@ -31,6 +33,23 @@ class StatementCounts:
     total_s: float = 0.0
     least_s: float = 0.0
     most_s: float = 0.0
+    detours: int = 1
+    """How many more runs take the usual way, before the shortcut (`session.short`) is tried again."""
+    alone: int = 0
+    """How often a run has found no company for a group since the last one that did."""
+
+    def was_unfit(self) -> None:
+        """The shortcut was tried in vain."""
+        self.detours = min(self.calls, _MOST_DETOURS)
+
+    def was_alone(self) -> None:
+        """A run has found no company. The more often this happens in a row, the rarer are the attempts."""
+        self.detours = min(self.alone, _MOST_DETOURS // 8)
+        self.alone += 1
+
+    def had_company(self) -> None:
+        """Several runs have formed a group."""
+        self.alone = 0
 
 
 class Statistics:
@@ -55,13 +74,20 @@ class Statistics:
                     self._known.put(name, len(name), found)
         return found
 
-    def add(self, sql: str, seconds: float, rows: int, sqlstate: str | None) -> None:
+    def known(self, sql: str) -> StatementCounts | None:
+        """Like `counts_of`, but quick for any text: None if no similar statement has run."""
+        found = self._known.get(sql)
+        if found is None and len(sql) <= SHORT_STATEMENT_CHARS and (shape := shape_of(sql)) is not None:
+            return self._known.get(shape.key)
+        return found
+
+    def add(self, counts: StatementCounts, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
-        counts = self.counts_of(sql)
         counts.calls += 1
         counts.rows += rows
         counts.total_s += seconds
-        counts.least_s = min(counts.least_s, seconds) if counts.calls > 1 else seconds
+        if seconds < counts.least_s or counts.calls == 1:
+            counts.least_s = seconds
         counts.most_s = max(counts.most_s, seconds)
         self._measures.statements[counts.kind].add(seconds)
         if sqlstate is not None:
