@@ -37,7 +37,7 @@ func must[T any](result T, err error) T {
 }
 
 func etcd(address string) node {
-	kv := etcdserverpb.NewKVClient(must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))))
+	kv := etcdserverpb.NewKVClient(dial(address))
 	return node{
 		read: func(id int64) {
 			if must(kv.Range(context.Background(), &etcdserverpb.RangeRequest{Key: fmt.Append(nil, id)})).Count != 1 {
@@ -102,4 +102,9 @@ func main() {
 	}
 	group.Wait()
 	fmt.Println(float64(count.Load()) / time.Since(began).Seconds())
+}
+
+// With a fixed window, gRPC does not ping the server after each reply to estimate the bandwidth.
+func dial(address string) *grpc.ClientConn {
+	return must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStaticStreamWindowSize(1<<20), grpc.WithStaticConnWindowSize(1<<20)))
 }

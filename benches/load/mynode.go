@@ -9,7 +9,6 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
@@ -23,7 +22,7 @@ type session struct {
 
 // Like MyNode's own client, and like etcd's, this sends the requests of all clients over one connection.
 func mynode(address string) node {
-	connection := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
+	connection := dial(address)
 	kind := grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 	stream := must(connection.NewStream(context.Background(), &kind, "/mynode.v1.SqlService/Session"))
 	requests, idle := make(chan []any, 256), make(chan *session, 256)
