@@ -7,8 +7,6 @@ All get their reads and writes from one program in Go. The system "python" is My
 
 from __future__ import annotations
 
-from contextlib import AbstractAsyncContextManager
-
 import argparse
 import json
 import re
@@ -17,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
+from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from random import Random

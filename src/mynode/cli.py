@@ -12,7 +12,8 @@ from contextlib import suppress
 from getpass import getpass
 from inspect import Parameter
 from pathlib import Path
-from typing import Annotated, Literal, TypeAlias
+from types import ModuleType
+from typing import Annotated, Literal, TypeAlias, cast
 from urllib.parse import urlencode
 
 import typer
@@ -113,6 +114,9 @@ def node(
     ] = False,
 ) -> None:
     """Run one node, until SIGTERM or Ctrl-C."""
+    # structlog and betterproto2 import these if they can. A node needs neither, and they take 10 MB.
+    for unused in ("rich", "pydantic"):
+        sys.modules.setdefault(unused, cast("ModuleType", None))
     from mynode.cluster.node_process import run_node_process
     from mynode.config import load_config
 

@@ -33,24 +33,16 @@
 
 from __future__ import annotations
 
+import os
+import re
 import sys
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Annotated, ClassVar, Literal, TypeAlias
+from typing import Annotated, Any, Final, Literal, TypeAlias, get_args, get_origin
 
-from pydantic import (
-    BaseModel,
-    BeforeValidator,
-    ByteSize,
-    ConfigDict,
-    Field,
-    PlainSerializer,
-    ValidationError,
-    field_validator,
-    model_validator,
-)
-from pydantic_settings import BaseSettings, NoDecode, PydanticBaseSettingsSource, SettingsConfigDict
+import msgspec
+from msgspec import Meta
 
 from mynode.base import limits
 from mynode.base.address import Address
@@ -62,66 +54,77 @@ LogLevel: TypeAlias = Literal["debug", "info", "warning", "error"]
 LogFormat: TypeAlias = Literal["auto", "console", "logfmt", "json"]
 
 
-def _address(value: object) -> object:
-    if not isinstance(value, str):
-        return value
-    try:
-        return Address.parse(value)
-    except ConfigError as error:
-        raise ValueError(error.message) from error
+_NodeNumber: TypeAlias = Annotated[int, Meta(ge=1, le=limits.MAX_NODE_ID)]
+_Seconds: TypeAlias = Annotated[float, Meta(gt=0, le=86_400)]
 
 
-def _members(value: object) -> object:
-    """Convert `1=host:port,2=host:port` to a table; leave a table unchanged."""
-    if not isinstance(value, str):
-        return value
-    members: dict[str, str] = {}
-    for part in filter(None, (part.strip() for part in value.split(","))):
-        number, equals, address = part.partition("=")
-        if not equals:
-            raise ValueError(f'"{part}" is not ID=HOST:PORT')
-        if number.strip() in members:
-            raise ValueError(f"node {number.strip()} is listed twice")
-        members[number.strip()] = address.strip()
+def _members(value: object) -> dict[NodeId, Address]:
+    """Read a table, or `1=host:port,2=host:port`."""
+    pairs = value.items() if isinstance(value, dict) else [part.partition("=")[::2] for part in _list(value)]
+    members: dict[NodeId, Address] = {}
+    for text, address in pairs:
+        if not address:
+            raise ValueError(f'"{text}" is not ID=HOST:PORT')
+        number = msgspec.convert(str(text).strip(), _NodeNumber, strict=False)
+        if number in members:
+            raise ValueError(f"node {number} is listed twice")
+        members[number] = _address(address)
+    if len(members) > limits.MAX_PEERS + 1:
+        raise ValueError(f"a cluster has at most {limits.MAX_PEERS + 1} nodes, not {len(members)}")
+    if len(set(members.values())) < len(members):
+        raise ValueError("two nodes have the same address")
     return members
 
 
-def _addresses(value: object) -> object:
-    """Convert `host:port,host:port` to a list; leave a list unchanged."""
-    return [part.strip() for part in value.split(",") if part.strip()] if isinstance(value, str) else value
+def _list(value: object) -> list[str]:
+    """Read a list of texts, or `a,b`."""
+    parts = value.split(",") if isinstance(value, str) else msgspec.convert(value, list[str])
+    return [part.strip() for part in parts if part.strip()]
 
 
-def _memory(value: object) -> object:
-    """Convert `50%` to bytes, at least as many as a node needs; leave anything else unchanged."""
-    if not isinstance(value, str) or not value.strip().endswith("%"):
-        return value
-    try:
-        share = float(value.strip()[:-1])
-    except ValueError as error:
-        raise ValueError(f'"{value}" is neither a size, such as 2GiB, nor a percentage, such as 50%') from error
-    if not 0 < share <= 100:
-        raise ValueError(f"{value} of the memory is not between 0% and 100%")
-    available = available_bytes()
-    return sys.maxsize if available is None else max(limits.MIN_MEMORY_BYTES, int(available * share / 100))
+def _address(value: object) -> Address:
+    return Address.parse(str(value))
 
 
-_Address: TypeAlias = Annotated[Address, NoDecode, BeforeValidator(_address), PlainSerializer(str)]
-_NodeNumber: TypeAlias = Annotated[NodeId, Field(ge=1, le=limits.MAX_NODE_ID)]
+def _memory(value: object = "75%") -> int:
+    """Read a number of bytes, `2GiB`, `2GB` or `50%`."""
+    found = re.fullmatch(r"(\d*\.?\d+) *(?:(%)|([kmgt]?)(i?)b?)", str(value).strip().lower())
+    if found is None:
+        raise ValueError(f'"{value}" is neither a size, such as 2GiB, nor a percentage, such as 50%')
+    number = float(found[1])
+    if found[2]:
+        if not 0 < number <= 100:
+            raise ValueError(f"{value} of the memory is not between 0% and 100%")
+        available = available_bytes()
+        return sys.maxsize if available is None else max(limits.MIN_MEMORY_BYTES, int(available * number / 100))
+    size = int(number * (1024 if found[4] else 1000) ** " kmgt".index(found[3]))
+    if size < limits.MIN_MEMORY_BYTES:
+        raise ValueError(f"a node needs at least {limits.MIN_MEMORY_BYTES // limits.MIB}MiB")
+    return size
 
 
-class NodeConfig(BaseModel):
+_PATHS: Final = ("data_dir", "cluster_token_file", "ca_file", "cert_file", "key_file")
+_READERS: Final[Mapping[str, Callable[[object], object]]] = {
+    **dict.fromkeys(_PATHS, lambda value: value if isinstance(value, Path) else Path(msgspec.convert(value, str))),
+    "listen": _address,
+    "advertise": _address,
+    "members": _members,
+    "join": lambda value: tuple(map(_address, _list(value))),
+    "max_memory": _memory,
+}
+"""The keys with a syntax of their own. msgspec checks the others by their types."""
+_TRUTH: Final = {"yes": True, "y": True, "on": True, "t": True, "no": False, "n": False, "off": False, "f": False}
+
+
+class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     """A node's settings; immutable. The table above explains each key."""
 
-    model_config: ClassVar[ConfigDict] = ConfigDict(frozen=True, extra="forbid", arbitrary_types_allowed=True)
-
     node_id: _NodeNumber
-    cluster_id: str = Field(pattern=r"^[A-Za-z0-9_.-]{1,64}$")
-    listen: _Address
-    members: Annotated[dict[_NodeNumber, _Address], NoDecode, BeforeValidator(_members)] = Field(
-        default_factory=dict, validate_default=True
-    )
-    join: Annotated[tuple[_Address, ...], NoDecode, BeforeValidator(_addresses)] = ()
-    advertise: _Address | None = None
+    cluster_id: Annotated[str, Meta(pattern=r"^[A-Za-z0-9_.-]{1,64}\Z")]
+    listen: Address
+    members: dict[NodeId, Address] = msgspec.field(default_factory=dict)
+    join: tuple[Address, ...] = ()
+    advertise: Address | None = None
     cluster_token_file: Path | None = None
     ca_file: Path | None = None
     cert_file: Path | None = None
@@ -129,34 +132,40 @@ class NodeConfig(BaseModel):
     insecure: bool = False
     authentication: Literal["auto", "required", "trust"] = "auto"
     data_dir: Path
-    tick_ms: int = Field(default=limits.TICK_MS, ge=1, le=10_000)
-    heartbeat_ticks: int = Field(default=limits.HEARTBEAT_TICKS, ge=1, le=1_000)
-    election_ticks: int = Field(default=limits.ELECTION_TICKS, ge=3, le=10_000)
+    tick_ms: Annotated[int, Meta(ge=1, le=10_000)] = limits.TICK_MS
+    heartbeat_ticks: Annotated[int, Meta(ge=1, le=1_000)] = limits.HEARTBEAT_TICKS
+    election_ticks: Annotated[int, Meta(ge=3, le=10_000)] = limits.ELECTION_TICKS
     lease_reads: bool = False
-    idle_in_transaction_timeout_s: float = Field(default=limits.IDLE_IN_TRANSACTION_TIMEOUT_S, gt=0, le=86_400)
-    checkpoint_entries: int = Field(default=limits.CHECKPOINT_ENTRIES, ge=1)
-    log_segment_bytes: int = Field(default=limits.SEGMENT_BYTES, ge=4 * limits.KIB, lt=limits.MAX_LOG_BYTES)
-    statement_timeout_s: float = Field(default=0, ge=0, le=86_400)
-    view_timeout_s: float = Field(default=limits.VIEW_TIMEOUT_S, gt=0, le=86_400)
-    max_memory: Annotated[ByteSize, BeforeValidator(_memory), Field(ge=limits.MIN_MEMORY_BYTES)] = Field(
-        default="75%", validate_default=True
-    )
-    log_min_duration_ms: int = Field(default=-1, ge=-1)
-    otlp_traces_url: str | None = Field(default=None, pattern=r"^https?://\S+$")
+    idle_in_transaction_timeout_s: _Seconds = limits.IDLE_IN_TRANSACTION_TIMEOUT_S
+    checkpoint_entries: Annotated[int, Meta(ge=1)] = limits.CHECKPOINT_ENTRIES
+    log_segment_bytes: Annotated[int, Meta(ge=4 * limits.KIB, lt=limits.MAX_LOG_BYTES)] = limits.SEGMENT_BYTES
+    statement_timeout_s: Annotated[float, Meta(ge=0, le=86_400)] = 0
+    view_timeout_s: _Seconds = limits.VIEW_TIMEOUT_S
+    max_memory: int = msgspec.field(default_factory=_memory)
+    log_min_duration_ms: Annotated[int, Meta(ge=-1)] = -1
+    otlp_traces_url: Annotated[str, Meta(pattern=r"^https?://\S+\Z")] | None = None
     log_level: LogLevel = "info"
     log_format: LogFormat = "auto"
 
-    @field_validator("members")
     @classmethod
-    def _bounded(cls, members: dict[NodeId, Address]) -> dict[NodeId, Address]:
-        if len(members) > limits.MAX_PEERS + 1:
-            raise ValueError(f"a cluster has at most {limits.MAX_PEERS + 1} nodes, not {len(members)}")
-        if len(set(members.values())) < len(members):
-            raise ValueError("two nodes have the same address")
-        return members
+    def of(cls, values: Mapping[str, object]) -> NodeConfig:
+        """Check and convert settings as people write them. Raises a `ValueError` that names all wrong keys."""
+        fields = {field.name: field for field in msgspec.structs.fields(cls)}
+        problems = [f"{key}: there is no such setting" for key in values if key not in fields]
+        converted: dict[str, Any] = {}
+        for key, field in fields.items():
+            if key in values:
+                try:
+                    converted[key] = _READERS[key](values[key]) if key in _READERS else _typed(values[key], field.type)
+                except (ValueError, ConfigError) as error:
+                    problems.append(f"{key}: {error}")
+            elif field.required:
+                problems.append(f"{key}: this setting is required")
+        if problems:
+            raise ValueError("; ".join(problems))
+        return cls(**converted)
 
-    @model_validator(mode="after")
-    def _consistent(self) -> NodeConfig:
+    def __post_init__(self) -> None:
         if self.members and self.node_id not in self.members:
             raise ValueError(f"members does not list this node, {self.node_id}")
         if self.members and self.join:
@@ -167,7 +176,6 @@ class NodeConfig(BaseModel):
             raise ValueError(
                 "election_ticks must be more than twice heartbeat_ticks, or one lost heartbeat starts an election"
             )
-        return self
 
     @property
     def peers(self) -> Mapping[NodeId, Address]:
@@ -175,37 +183,31 @@ class NodeConfig(BaseModel):
         return {number: address for number, address in self.members.items() if number != self.node_id}
 
 
-class _NodeSettings(NodeConfig, BaseSettings):
-    """A `NodeConfig` from the environment and, for keys missing there, from the TOML file."""
-
-    model_config: ClassVar[SettingsConfigDict] = SettingsConfigDict(
-        env_prefix="MYNODE_", frozen=True, extra="forbid", arbitrary_types_allowed=True
-    )
-
-    @classmethod
-    def settings_customise_sources(
-        cls,
-        settings_cls: type[BaseSettings],
-        init_settings: PydanticBaseSettingsSource,
-        env_settings: PydanticBaseSettingsSource,
-        dotenv_settings: PydanticBaseSettingsSource,
-        file_secret_settings: PydanticBaseSettingsSource,
-    ) -> tuple[PydanticBaseSettingsSource, ...]:
-        return env_settings, init_settings
+def _typed(value: object, type_: object) -> object:
+    if get_origin(type_) is Literal and value not in get_args(type_):
+        raise ValueError(f"choose one of {', '.join(get_args(type_))}")
+    return msgspec.convert(_TRUTH.get(str(value).lower(), value) if type_ is bool else value, type_, strict=False)
 
 
 def load_config(path: Path | None) -> NodeConfig:
     """The configuration from the environment and the file `path`, if given. Raises a one-line `ConfigError`."""
     values = _read_toml(path) if path is not None else {}
-    for key in ("data_dir", "cluster_token_file", "ca_file", "cert_file", "key_file"):
+    for key in _PATHS:
         if path is not None and isinstance(values.get(key), str):
             values[key] = path.parent / str(values[key])
+    variables = {f"MYNODE_{field.name.upper()}": field for field in msgspec.structs.fields(NodeConfig)}
+    values |= {variables[name.upper()].name: text for name, text in os.environ.items() if name.upper() in variables}
+    missing = ", ".join(name for name, field in variables.items() if field.required and field.name not in values)
+    if missing and path is None:
+        raise ConfigError(
+            f"a node needs --config FILE, or {missing} in the environment. "
+            "`mynode cluster` starts five nodes without them"
+        )
     try:
-        return _NodeSettings.model_validate(values)
-    except ValidationError as error:
-        if path is None and all(problem["type"] == "missing" for problem in error.errors()):
-            raise ConfigError(_nothing_given(error)) from error
-        raise ConfigError(_one_line(error, path)) from error
+        return NodeConfig.of(values)
+    except ValueError as error:
+        where = f"{path} and the environment" if path is not None else "the environment"
+        raise ConfigError(f"configuration in {where}: {error}") from error
 
 
 def _read_toml(path: Path) -> dict[str, object]:
@@ -215,18 +217,3 @@ def _read_toml(path: Path) -> dict[str, object]:
         raise ConfigError(f"cannot read the configuration {path}: {error.strerror}") from error
     except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
         raise ConfigError(f"{path} is not valid TOML: {error}") from error
-
-
-def _nothing_given(error: ValidationError) -> str:
-    keys = ", ".join(f"MYNODE_{problem['loc'][0]}".upper() for problem in error.errors())
-    return f"a node needs --config FILE, or {keys} in the environment. `mynode cluster` starts five nodes without them"
-
-
-def _one_line(error: ValidationError, path: Path | None) -> str:
-    problems = []
-    for problem in error.errors():
-        key = ".".join(str(part) for part in problem["loc"])
-        message = problem["msg"].removeprefix("Value error, ")
-        problems.append(f"{key}: {message}" if key else message)
-    where = f"{path} and the environment" if path is not None else "the environment"
-    return f"configuration in {where}: " + "; ".join(problems)

@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
 
+import msgspec
+
 import mynode
 import mynode.config
 from mynode.config import NodeConfig
@@ -55,7 +57,8 @@ def test_the_reference_names_every_setting_with_its_default(rewrite: bool) -> No
     described = {
         name: text.strip(" `") for name, text in re.findall(r"^\| `(\w+)` \|.*\|([^|]*)\|$", table, re.MULTILINE)
     }
-    assert described.keys() == NodeConfig.model_fields.keys()
-    for name, field in NodeConfig.model_fields.items():
+    fields = {field.name: field for field in msgspec.structs.fields(NodeConfig)}
+    assert described.keys() == fields.keys()
+    for name, field in fields.items():
         if isinstance(field.default, int | float) and not isinstance(field.default, bool):
             assert described[name] == f"{field.default:g}" or described[name] == str(field.default), name

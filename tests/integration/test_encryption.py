@@ -15,7 +15,6 @@ import grpc
 import psycopg
 import pytest
 import trio
-from pydantic import ValidationError
 
 from mynode.actors.ports import NodeIdentity
 from mynode.base.access import Access, parse_target
@@ -290,7 +289,7 @@ def test_the_environment_gives_what_the_connection_string_does_not(certs: Path) 
 async def test_a_node_that_others_can_reach_needs_certificates(certs: Path) -> None:
     def config(listen: str, **more: object) -> NodeConfig:
         values = {"node_id": 1, "cluster_id": "c", "listen": listen, "data_dir": certs / "node", **more}
-        return NodeConfig.model_validate(values)
+        return NodeConfig.of(values)
 
     for local in ("127.0.0.1:9601", "localhost:9601", "[::1]:9601"):
         assert find_certificates(config(local)) is None
@@ -299,5 +298,5 @@ async def test_a_node_that_others_can_reach_needs_certificates(certs: Path) -> N
     assert find_certificates(config("0.0.0.0:9601", insecure=True)) is None
     files = {"ca_file": certs / "ca.crt", "cert_file": certs / "node-1.crt", "key_file": certs / "node-1.key"}
     assert find_certificates(config("0.0.0.0:9601", **files)) is not None
-    with pytest.raises(ValidationError, match="TLS needs both ca_file and cert_file"):
+    with pytest.raises(ValueError, match="TLS needs both ca_file and cert_file"):
         config("0.0.0.0:9601", ca_file=certs / "ca.crt")

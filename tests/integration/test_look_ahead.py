@@ -24,6 +24,7 @@ from mynode.actors.protocol import (
     StateMessage,
 )
 from mynode.actors.raft import RaftActor
+from mynode.actors.ticker import Ticker
 from mynode.base.disk_memory import MemoryDisk
 from mynode.base.limits import MAX_LOAD_BYTES, MAX_UNAPPLIED_BYTES, MIB, TICK_MS
 from mynode.mvcc.view import ReadView
@@ -65,12 +66,13 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         checkpointer=Inbox(PAGES_INBOX),
         now_ms=lambda: 0,
         health=Health(),
+        ticker=(ticker := Ticker(TICK_MS / 1000)),
         tracer=lonely_tracer(),
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(LogStoreActor(raft_log, inbox=log_inbox, raft=raft_inbox, run_blocking=inline).run)
         nursery.start_soon(raft.run)
-        nursery.start_soon(raft.tick, TICK_MS / 1000)
+        nursery.start_soon(ticker.run, raft.tick)
         applied = 0
         while applied < ENTRIES:
             await trio.sleep(10)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Callable, Iterator
 from typing import Final, assert_never
 
 import structlog
@@ -47,6 +47,7 @@ from mynode.actors.protocol import (
     TickNow,
     TransferAsk,
 )
+from mynode.actors.ticker import Ticker
 from mynode.actors.tracer import Tracer
 from mynode.base.errors import (
     DiskFullError,
@@ -74,7 +75,7 @@ from mynode.raft.effects import (
     Send,
 )
 from mynode.raft.log import ENTRY_OVERHEAD_BYTES
-from mynode.raft.messages import Entry, EntryKind, Message, Proposal
+from mynode.raft.messages import Entry, EntryKind, Heartbeat, HeartbeatResponse, Message, Proposal
 from mynode.session.api import KnownMembers
 from mynode.session.tracing import Point
 
@@ -116,6 +117,7 @@ class RaftActor:
         now_ms: Callable[[], int],
         health: Health,
         tracer: Tracer,
+        ticker: Ticker,
     ) -> None:
         """`clock` measures leases in seconds and must never stop; None disables leases. `now_ms` dates new entries."""
         self._core = core
@@ -151,6 +153,9 @@ class RaftActor:
         self._bytes_since_asked = 0
         self._unapplied_halves = 0
         self._delivery_paused = False
+        self._ticker = ticker
+        self._calm_ticks = 0
+        """Ticks since the last message that gave this node any work."""
         self._tick_waits = False
         self._leaderless_ticks = 0
         self._aged: set[ProposalId | int] = set()
@@ -168,25 +173,40 @@ class RaftActor:
         try:
             while True:
                 batch = self._inbox.clear() if more_committed else await self._inbox.drain()
-                abandoned: list[ProposalId] = []
-                events_ = self._precedence.admitted(self._events(batch, abandoned))
-                # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
-                clock_ms = None if self._clock is None else 1_000 * self._clock()
-                effects = self._core.step(events_, clock_ms, self._now_ms())
-                self._precedence.grant(lambda: self._core.status().last_index)
-                self._answer_abandoned(abandoned, effects)
-                await self._carry_out(effects)
-                if more_committed := effects.more_committed:
+                has_tick = self._tick_waits
+                if passed := self._ticker.take_passed():
+                    self._step([TickNow()] * passed)
+                more_committed = self._step(batch)
+                while self._unsent:
+                    await self._state_machine.send(self._unsent[0])
+                    del self._unsent[0]
+                self._hand_to_checkpointer()
+                if more_committed:
                     await trio.lowlevel.checkpoint()
+                if self._proposers or self._readers or self._disk_is_busy or not all(map(_is_routine, batch)):
+                    self._calm_ticks = 0
+                    self._ticker.end_nap()
+                elif has_tick and self._calm_ticks > ELECTION_TICKS and (ticks := self._core.nap_ticks()) > 1:
+                    self._ticker.nap(ticks)
         finally:
             self._refuse_all()
 
-    async def tick(self, interval_s: float, sleep: Callable[[float], Awaitable[None]] = trio.sleep) -> None:
-        """Post ticks, but only if the last one was handled: a busy node must not believe that its leader was silent."""
-        while True:
-            await sleep(interval_s)
-            if not self._tick_waits:
-                self._tick_waits = self._inbox.post(TickNow(), leave=RAFT_RESERVED)
+    def _step(self, batch: list[RaftMessage]) -> bool:
+        """Returns whether the core has more committed entries to deliver."""
+        abandoned: list[ProposalId] = []
+        events_ = self._precedence.admitted(self._events(batch, abandoned))
+        # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
+        clock_ms = None if self._clock is None else 1_000 * self._clock()
+        effects = self._core.step(events_, clock_ms, self._now_ms())
+        self._precedence.grant(lambda: self._core.status().last_index)
+        self._answer_abandoned(abandoned, effects)
+        self._carry_out(effects)
+        return effects.more_committed
+
+    def tick(self) -> None:
+        """Post a tick, unless the last one still waits: a busy node must not believe that its leader was silent."""
+        if not self._tick_waits:
+            self._tick_waits = self._inbox.post(TickNow(), leave=RAFT_RESERVED)
 
     def status(self) -> RaftStatus:
         """The core's status, for simulations. Other callers send `RaftStatusAsk`."""
@@ -279,6 +299,7 @@ class RaftActor:
 
     def _tick(self, abandoned: list[ProposalId]) -> list[events.Event]:
         self._tick_waits = False
+        self._calm_ticks += 1
         self._precedence.tick()
         steps: list[events.Event] = [events.Tick(), *self._forget_abandoned_reads()]
         if self._is_time_to_give_up():
@@ -315,7 +336,7 @@ class RaftActor:
 
     # --- effects -----------------------------------------------------------------------------------------------------
 
-    async def _carry_out(self, effects: Effects) -> None:
+    def _carry_out(self, effects: Effects) -> None:
         if effects.membership is not None:
             self.membership = effects.membership
             self._links.update(effects.membership)
@@ -339,10 +360,11 @@ class RaftActor:
         while self._held and self._held[0][0] <= self._durable:
             self._send(self._held.popleft()[1])
         self._hand_over(effects)
-        while self._unsent:
-            await self._state_machine.send(self._unsent[0])
-            del self._unsent[0]
-        self._hand_to_checkpointer(effects)
+        self._snapshot_work.extend(effects.load_snapshot)
+        if effects.store_chunk is not None:
+            self._snapshot_work.append(effects.store_chunk)
+        if effects.install is not None:
+            self._install = (self._last_persist, effects.install)
         for rejected in effects.rejected:
             self._reject(rejected)
         if effects.leader_change is not None:
@@ -378,14 +400,9 @@ class RaftActor:
             wanted_after = min(wanted_after, others_want_after)
         self._loads.append(CutLog(wanted_after + 1, kept_after + 1))
 
-    def _hand_to_checkpointer(self, effects: Effects) -> None:
+    def _hand_to_checkpointer(self) -> None:
         """Send work to checkpointer, after the entries for state_machine. If its inbox is full, try again as above."""
         work = self._snapshot_work
-        work.extend(effects.load_snapshot)
-        if effects.store_chunk is not None:
-            work.append(effects.store_chunk)
-        if effects.install is not None:
-            self._install = (self._last_persist, effects.install)
         if self._install is not None and self._install[0] <= self._durable:
             work.append(self._install[1])
             self._install = None
@@ -492,6 +509,13 @@ class RaftActor:
         for message in self._inbox.close():
             if isinstance(message, ProposeAsk | ReadAsk | RaftStatusAsk | TransferAsk | ChangeAsk):
                 message.reply.answer(stopping)
+
+
+def _is_routine(message: RaftMessage) -> bool:
+    """Whether an idle node gets such messages too."""
+    if isinstance(message, FromPeer):
+        return all(isinstance(each, Heartbeat | HeartbeatResponse) for each in message.messages)
+    return isinstance(message, TickNow | RaftStatusAsk)
 
 
 def _disk_full() -> DiskFullError:

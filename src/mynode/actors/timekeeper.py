@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Final
 
 from mynode.actors.health import Health, Trouble
 from mynode.actors.links import PeerLinks
@@ -11,8 +10,6 @@ from mynode.actors.ports import ClockReading
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.ids import NodeId
 from mynode.raft.membership import Membership
-
-INTERVAL_S: Final = 1.0
 
 
 class TimekeeperActor:
@@ -36,7 +33,8 @@ class TimekeeperActor:
             self._settle()
             for peer in self._membership().members:
                 self.tell(peer)
-            await sleep(INTERVAL_S)
+            # All nodes send at whole seconds, so that an idle one wakes up once for all readings.
+            await sleep(1.5 - (self._clock.now().timestamp() + 0.5) % 1)
 
     def tell(self, peer: NodeId) -> None:
         """Send this node's time to a peer.

@@ -74,6 +74,7 @@ from mynode.actors.sql_session import DEFAULT_TIMEOUTS, SqlSessionActor, Timeout
 from mynode.actors.state_access import ProposalIds, StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.actors.sweeper import SweeperActor
+from mynode.actors.ticker import Ticker
 from mynode.actors.timekeeper import TimekeeperActor
 from mynode.actors.tracer import Tracer
 from mynode.actors.turns import Turns
@@ -171,6 +172,7 @@ class Node:
         self.measures = surroundings.measures
         self.health = Health()
         self._alarms = Alarms()
+        self._ticker = Ticker(timing.tick_ms / 1000, surroundings.sleep, surroundings.monotonic)
         self.clock = ClusterClock(identity.node_id, now=surroundings.now, monotonic=surroundings.monotonic)
         self._raft_inbox: Inbox[RaftMessage] = Inbox(RAFT_INBOX)
         self._log_inbox: Inbox[LogMessage] = Inbox(LOG_INBOX)
@@ -255,6 +257,7 @@ class Node:
             log_margin_entries=checkpoint_entries,
             clock=self._surroundings.monotonic if self._timing.lease_reads else None,
             now_ms=self.clock.now_ms,
+            ticker=self._ticker,
             health=self.health,
             tracer=self.tracer,
         )
@@ -395,7 +398,7 @@ class Node:
             nursery.start_soon(self._hot_lane.run)
             nursery.start_soon(GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns).run)
             nursery.start_soon(self.front.run)
-            nursery.start_soon(self.raft.tick, self._timing.tick_ms / 1000, self._surroundings.sleep)
+            nursery.start_soon(self._ticker.run, self.raft.tick)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)
             nursery.start_soon(self._make_sweeper().run)
             nursery.start_soon(self._links.run)

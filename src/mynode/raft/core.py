@@ -181,8 +181,8 @@ class RaftCore:
                     self._snapshot_event(event)
         # A node that was stalled finds ticks and its leader's heartbeats waiting. The heartbeats must count first, or
         # the node would campaign against a healthy leader.
-        for _ in range(ticks):
-            self._tick()
+        for left in reversed(range(ticks)):
+            self._tick(is_last=not left)
         self._finish()
         return effects
 
@@ -220,6 +220,13 @@ class RaftCore:
             durable_index=log.durable_index,
             snapshot_index=0 if state.snapshot is None else state.snapshot.index,
         )
+
+    def nap_ticks(self) -> int:
+        """How long an idle node can do without ticks: no election begins meanwhile, here or for lack of heartbeats."""
+        timeout = self._state.config.election_ticks
+        if self._leadership is not None:
+            return timeout // 4
+        return 0 if self._state.leader is None else timeout - self._election.ticks_since_leader - 1
 
     def has_lease(self) -> bool:
         """Whether this node led with a lease at its last step, for operators."""
@@ -408,7 +415,7 @@ class RaftCore:
 
     # --- other events ------------------------------------------------------------------------------------------------
 
-    def _tick(self) -> None:
+    def _tick(self, *, is_last: bool) -> None:
         state = self._state
         state.now += 1
         self._proposals.tick()
@@ -417,7 +424,7 @@ class RaftCore:
             if self._election.timed_out:
                 self._begin_pre_vote()
             return
-        self._leadership.tick()
+        self._leadership.tick(is_last=is_last)
         self._proposals.append_if_time_fell()
         if state.is_disk_stuck:
             self._leadership.hand_over(None)

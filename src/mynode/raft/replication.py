@@ -67,14 +67,17 @@ class Leadership:
 
     # --- time --------------------------------------------------------------------------------------------------------
 
-    def tick(self) -> None:
-        """Send heartbeats when they are due, and give up a transfer that takes too long."""
+    def tick(self, *, is_last: bool) -> None:
+        """Send heartbeats when they are due, and give up a transfer that takes too long.
+
+        Of several ticks in one step, only the last one sends heartbeats.
+        """
         state = self._state
         for progress in self.progress.values():
             progress.sends = 0
         if self._transfer_to is not None and state.now >= self._transfer_until:
             self._give_up_transfer(TransferRefusal.GIVEN_UP)
-        if state.now >= self._next_heartbeat:
+        if state.now >= self._next_heartbeat and is_last:
             self.send_heartbeats()
 
     @property

@@ -69,13 +69,13 @@ def test_the_environment_alone_is_enough(monkeypatch: pytest.MonkeyPatch) -> Non
 @pytest.mark.parametrize(
     ("extra", "message"),
     [
-        ("colour = 1\n", "colour: Extra inputs are not permitted"),
-        ('log_level = "loud"\n', "log_level: Input should be 'debug', 'info', 'warning' or 'error'"),
-        ("tick_ms = 0\n", "tick_ms: Input should be greater than or equal to 1"),
+        ("colour = 1\n", "colour: there is no such setting"),
+        ('log_level = "loud"\n', "log_level: choose one of debug, info, warning, error"),
+        ("tick_ms = 0\n", "tick_ms: Expected `int` >= 1"),
         ("election_ticks = 4\n", "election_ticks must be more than twice heartbeat_ticks"),
         ('[members]\n2 = "127.0.0.1:9602"\n', "members does not list this node, 1"),
         ('[members]\n1 = "127.0.0.1:9601"\n2 = "127.0.0.1:9601"\n', "members: two nodes have the same address"),
-        ('[members]\n1 = "nowhere"\n', 'members.1: "nowhere" is not an address'),
+        ('[members]\n1 = "nowhere"\n', 'members: "nowhere" is not an address'),
     ],
 )
 def test_bad_input_is_one_line_that_names_the_key(file: Path, extra: str, message: str) -> None:

@@ -17,7 +17,7 @@ ELSEWHERE = {1: "127.0.0.1:9601", 2: "db2:9601"}
 
 def config(directory: Path, **more: object) -> NodeConfig:
     values = {"node_id": 1, "cluster_id": "c", "listen": "127.0.0.1:9601", "data_dir": directory / "node-1", **more}
-    return NodeConfig.model_validate(values)
+    return NodeConfig.of(values)
 
 
 def test_a_node_by_itself_needs_none(tmp_path: Path) -> None:
