@@ -12,8 +12,7 @@ from contextlib import suppress
 from getpass import getpass
 from inspect import Parameter
 from pathlib import Path
-from types import ModuleType
-from typing import Annotated, Literal, TypeAlias, cast
+from typing import Annotated, Any, Literal, TypeAlias
 from urllib.parse import urlencode
 
 import typer
@@ -40,7 +39,7 @@ def main() -> None:
     gc.set_threshold(50_000)  # Imports create many objects, but no garbage.
     code: str | int | None
     try:
-        app()
+        _run(sys.argv[1:])
         code = EXIT_DONE
     except SystemExit as ended:
         code = ended.code
@@ -51,6 +50,25 @@ def main() -> None:
     except OSError as error:
         code = code or _report(error)
     sys.exit(code)
+
+
+def _run(arguments: list[str]) -> None:
+    """Run the command. The usual command lines of a node bypass typer's parser, which would import pydantic.
+
+    A node needs neither pydantic nor rich, which other libraries import if they can. They would take 15 MB.
+    """
+    match [argument for argument in arguments if argument != "--follow-stdin"]:
+        case ["node"]:
+            config = None
+        case ["node", "--config", path]:
+            config = Path(path)
+        case _:
+            app()
+            return
+    modules: dict[str, Any] = sys.modules
+    for unused in ("pydantic", "rich"):
+        modules.setdefault(unused, None)
+    node(config, "--follow-stdin" in arguments)
 
 
 def _report(error: BaseException) -> int:
@@ -114,9 +132,6 @@ def node(
     ] = False,
 ) -> None:
     """Run one node, until SIGTERM or Ctrl-C."""
-    # structlog and betterproto2 import these if they can. A node needs neither, and they take 10 MB.
-    for unused in ("rich", "pydantic"):
-        sys.modules.setdefault(unused, cast("ModuleType", None))
     from mynode.cluster.node_process import run_node_process
     from mynode.config import load_config
 

@@ -33,10 +33,10 @@ even at shutdown: an actor that ends answers its open requests and those in its 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
 
 import trio
+from msgspec import Struct
 
 from mynode.actors.mailbox import Reply
 from mynode.actors.ports import PeerMessage, PrecedenceMessage, Refuse
@@ -415,8 +415,7 @@ class TicketOwner(Protocol):
         """The statement was certainly not executed, and the session must run it."""
 
 
-@dataclass(slots=True)
-class Ticket:
+class Ticket(Struct):
     """A statement that may run in a group.
 
     Attributes:

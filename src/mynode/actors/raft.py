@@ -96,6 +96,8 @@ class RaftActor:
     Invariants:
     - `_proposers` holds the proposals of this node that are neither committed nor rejected, `_readers` the reads whose
       index is not known yet.
+    - `_streams` has, for each node, the function that closes the stream on which its last message came.
+    - `_calm_ticks` counts the ticks since the last message that gave this node any work; see `actors.ticker`.
     - `_held` holds the messages that may leave only once a persist is durable, in order.
     - log_store has at most one append at a time; `_unpersisted` holds the persists that came since.
     - state_machine's backlog is at most about `MAX_UNAPPLIED_BYTES`. After each half of that amount, an `ApplyEntries`
@@ -136,7 +138,6 @@ class RaftActor:
         self._proposers: dict[ProposalId, Reply[Outcome]] = {}
         self._readers: dict[int, list[Reply[ReadView]]] = {}
         self._streams: dict[NodeId, Refuse] = {}
-        """For each node, the function that closes the stream on which its last message came."""
         self._next_token = 1
         self._unpersisted: list[Persist] = []
         self._disk_is_busy = False
@@ -147,15 +148,12 @@ class RaftActor:
         self._install: tuple[int, InstallSnapshot] | None = None
         """A snapshot to install, and the number of the persist that must be durable first."""
         self._checkpoint: CheckpointDone | None = None
-        self._last_persist = 0
-        self._durable = 0
+        self._last_persist = self._durable = 0
         self._held: deque[tuple[int, list[Send]]] = deque()
-        self._bytes_since_asked = 0
-        self._unapplied_halves = 0
+        self._bytes_since_asked = self._unapplied_halves = 0
         self._delivery_paused = False
         self._ticker = ticker
         self._calm_ticks = 0
-        """Ticks since the last message that gave this node any work."""
         self._tick_waits = False
         self._leaderless_ticks = 0
         self._aged: set[ProposalId | int] = set()

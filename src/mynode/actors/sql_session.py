@@ -306,7 +306,8 @@ class SqlSessionActor:
         if reply is not None:
             self._connection.post(reply)
             self._ended_short(reply, trio.current_time() - self._started)
-            self._give_back()
+            if not (reply.completion and reply.completion.tag.startswith("SELECT")):
+                self._give_back()
         return reply is not None
 
     def _ended_short(self, reply: StatementReply, seconds: float) -> None:

@@ -158,7 +158,7 @@ MAX_UNSENT_BYTES: Final = 16 * MIB
 """Unsent data of one connection. A client that sends more requests without reading the answers is disconnected."""
 KEEPALIVE_S: Final = 4
 """A connection is pinged after this much silence, and closed after three times as much."""
-SESSION_INBOX: Final = 16
+SESSION_INBOX: Final = 32
 """Waiting statements of one session, which runs one at a time."""
 CONNECTION_OUTBOX_REPLIES: Final = 128
 """Waiting replies of one client connection. If there are more, its sessions wait."""

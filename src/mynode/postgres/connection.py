@@ -10,7 +10,9 @@ After an error in the extended protocol, all requests up to the client's next `S
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from functools import partial
+from itertools import chain, repeat
 from typing import Final, assert_never
 
 import structlog
@@ -31,7 +33,7 @@ from mynode.base.sql_errors import (
 from mynode.postgres import replies
 from mynode.postgres.copying import Copying, is_copy
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import oid_of, parameter, spread, type_name_of
+from mynode.postgres.formats import decoder, oid_of, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.portals import Portal, Portals, Statement
@@ -54,7 +56,7 @@ from mynode.postgres.requests import (
     Terminate,
 )
 from mynode.postgres.session import PostgresSession, StatementFailed
-from mynode.session.api import ColumnInfo, Completion, ErrorInfo, Row, TransactionStatus
+from mynode.session.api import ColumnInfo, Completion, ErrorInfo, TransactionStatus, Value
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
@@ -67,6 +69,7 @@ _REPORTED_AS: Final = {"timezone": "TimeZone", "intervalstyle": "IntervalStyle"}
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
 _COUNTED_BYTES: Final = 128 * KIB
+_DECODERS_KEPT: Final = 32
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Describe(True, ""))
@@ -293,6 +296,26 @@ class PostgresConnection:
         if request.portal and request.portal in self._portals:
             raise DuplicateCursorError(f'portal "{request.portal}" already exists')
         self._portals.pop(request.portal, None)
+        layout = (request.formats, len(request.values), request.result_formats, statement.description)
+        if statement.layout != layout:
+            statement.decoders = await self._decoders(statement, request)
+            statement.layout = layout
+        length = sum(map(len, filter(None, request.values))) + 8 * len(request.values)
+        if length <= PORTION:
+            values = tuple(map(_decoded, statement.decoders, request.values))
+        else:
+            values = await in_turns(
+                length, partial(tuple, map(_decoded, statement.decoders, with_pauses(request.values)))
+            )
+        values = values[: statement.used]
+        if len(request.values) + len(request.result_formats) > _DECODERS_KEPT:
+            statement.layout, statement.decoders = None, ()
+        portal = Portal(request.portal, statement, values, request.result_formats, kept_bytes=ENTRY_BYTES + length)
+        self._portals[request.portal] = portal
+        self._keep(portal)
+        self._exchange.replies += replies.BOUND
+
+    async def _decoders(self, statement: Statement, request: Bind) -> list[Callable[[bytes], Value]]:
         formats = spread(request.formats, len(request.values), "parameter")
         if len(request.result_formats) > 1 and statement.description is not None and statement.description[1]:
             spread(request.result_formats, len(statement.description[1]), "result")
@@ -304,22 +327,7 @@ class PostgresConnection:
             raise ParameterCountError(
                 f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"
             )
-        length = sum([len(data or b"") + 8 for data in request.values])
-        given = request.values if length <= PORTION else with_pauses(request.values)
-
-        def read() -> Row:
-            return tuple(
-                [
-                    parameter(data, oids[index] if index < len(oids) else 0, is_binary=bool(formats[index]))
-                    for index, data in enumerate(given)
-                ]
-            )
-
-        values = (await in_turns(length, read))[: statement.used]
-        portal = Portal(request.portal, statement, values, request.result_formats, kept_bytes=ENTRY_BYTES + length)
-        self._portals[request.portal] = portal
-        self._keep(portal)
-        self._exchange.replies += replies.BOUND
+        return list(map(decoder, chain(oids, repeat(0)), formats))
 
     async def _describe(self, name: str, *, is_portal: bool) -> None:
         if not is_portal:
@@ -392,6 +400,10 @@ def _checked_statements(sql: str) -> list[tuple[int, str]]:
             except SqlError as error:
                 raise StatementFailed(ErrorInfo.of(error)).moved(offset) from error
     return statements
+
+
+def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:
+    return None if data is None else decode(data)
 
 
 def _is_simple(request: Request) -> bool:

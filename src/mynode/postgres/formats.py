@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ProtocolViolationError
@@ -236,3 +236,11 @@ def _known_type(oid: int) -> SqlType:
             f"parameters of the type with oid {oid} are not supported", hint="Send it as text, with type 0."
         )
     return found
+
+
+@lru_cache(PLAN_CACHE_ENTRIES)
+def decoder(oid: int, format_: int) -> Callable[[bytes], Value]:
+    """Like `parameter`, for many values that are not NULL. The format is 0 for text and 1 for binary."""
+    if format_ and (type_ := type_of_oid(oid)) is not None and type_ in _BINARY:
+        return _BINARY[type_].decode
+    return partial(parameter, oid=oid, is_binary=bool(format_))

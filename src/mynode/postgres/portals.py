@@ -19,10 +19,12 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
+
+from msgspec import Struct, field
 
 from mynode.base.errors import MyNodeError, OperationRefusedError, OutcomeUnknownError, QueryMemoryError
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
@@ -31,7 +33,16 @@ from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import Encode, bound_types, shape
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.session import PostgresSession, first_word
-from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, TransactionStatus, TypeNames, check_columns
+from mynode.session.api import (
+    ColumnInfo,
+    Completion,
+    Row,
+    StatementReply,
+    TransactionStatus,
+    TypeNames,
+    Value,
+    check_columns,
+)
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
 
@@ -59,6 +70,9 @@ class Statement:
     description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
     used: int | None = None
     known_columns: tuple[ColumnInfo, ...] = ()
+    layout: object = None
+    decoders: Sequence[Callable[[bytes], Value]] = ()
+    """For the parameters of the last `Bind`, and of any other with the same `layout`."""
 
     @cached_property
     def can_run_ahead(self) -> bool:
@@ -79,8 +93,7 @@ class Statement:
         return bound_types(self.declared if self.description is None else self.description[0])
 
 
-@dataclass(slots=True)
-class Portal:
+class Portal(Struct):
     """A statement with its parameters, and how far the client has fetched its rows.
 
     Attributes:
@@ -224,9 +237,10 @@ class Portals:
                     self._exchange.replies += row
                     sent += 1
             if reply.completion is not None:
-                portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
+                is_portion = reply.completion.tag.startswith("PORTAL")
+                portal.is_open = is_portion and 0 < max_rows == sent
                 if not portal.is_open:
-                    portal.completion = _without_portal(reply.completion)
+                    portal.completion = _without_portal(reply.completion) if is_portion else reply.completion
                 return sent
             if max_rows and sent == max_rows and not self._session.is_in_transaction:
                 await self._session.pass_over()

@@ -19,6 +19,7 @@ For example, `command_complete("SELECT 1")` is `C`, 00 00 00 0D, `SELECT 1`, 00.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from struct import Struct
 from typing import Final
 
@@ -146,6 +147,7 @@ def row(values: Iterable[bytes | None]) -> bytes:
     return b"D" + (len(body) + 6).to_bytes(4, "big") + len(parts).to_bytes(2, "big") + body
 
 
+@lru_cache(64)
 def command_complete(tag: str) -> bytes:
     """`C`: the statement has run. The tag is, for example, `INSERT 0 1`."""
     return message(b"C", _text(tag))

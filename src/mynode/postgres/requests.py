@@ -310,6 +310,9 @@ def _parse(kind: int, body: bytes) -> Request:
     return request
 
 
+_SINGLE_FORMATS: Final = {b"\0\1\0\0": (0,), b"\0\1\0\1": (1,)}
+
+
 class _Fields:
     """Reads the fields of one body. Reading after its end raises `struct.error` or `ValueError`."""
 
@@ -323,7 +326,7 @@ class _Fields:
         end = self._body.index(0, self._at)
         found = self._body[self._at : end]
         self._at = end + 1
-        return _text(found)
+        return _text(found) if found else ""
 
     def int32(self) -> int:
         (found,) = _INT32.unpack_from(self._body, self._at)
@@ -341,6 +344,14 @@ class _Fields:
         found = unpack_from(f"!{count}{form.format[1]}", self._body, self._at)
         self._at += count * form.size
         return found
+
+    def formats(self) -> tuple[int, ...]:
+        """Reads a count, and this many format codes. Most clients send one code for all values."""
+        single = _SINGLE_FORMATS.get(self._body[self._at : self._at + 4])
+        if single is None:
+            return _formats(self.numbers(_INT16))
+        self._at += 4
+        return single
 
     def values(self) -> tuple[bytes | None, ...]:
         """Reads a count, and this many values. Each has a length and its bytes. The length -1 is NULL."""
@@ -392,10 +403,7 @@ def _formats(formats: Sequence[int]) -> tuple[int, ...]:
 
 
 def _parse_bind(fields: _Fields) -> Bind:
-    portal, statement = fields.text(), fields.text()
-    formats = _formats(fields.numbers(_INT16))
-    values = fields.values()
-    return Bind(portal, statement, formats, values, _formats(fields.numbers(_INT16)))
+    return Bind(fields.text(), fields.text(), fields.formats(), fields.values(), fields.formats())
 
 
 def _parse_parse(fields: _Fields) -> Parse:

@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Final
 
+from msgspec.structs import replace
+
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.invariant import invariant
 from mynode.raft.effects import PeerProgress, TransferRefusal, TransferRefused
@@ -239,7 +241,7 @@ class Leadership:
         | follower                                    | gets entries       | gets the commit index              |
         |---------------------------------------------|--------------------|------------------------------------|
         | has clients, or takes over                  | at once            | at once                            |
-        | one of the two quickest, which are a quorum | at once            | with the next entries or tick      |
+        | one of the two quickest, which are a quorum | at once            | with the next tick                 |
         | any other                                   | with the next tick | with the next tick                 |
 
         If a quick follower fails, another one overtakes it with the next tick, and takes its place.
@@ -257,10 +259,10 @@ class Leadership:
                 continue
             before = len(sent)
             if self._is_in_a_hurry(progress):
-                self._send_appends_to(progress, requests)
+                self._send_appends_to(progress, requests, state.commit)
                 self._send_commit(progress)
             elif progress.next_index <= last_index and progress in (quorum := quorum or self._quorum(_furthest)):
-                self._send_appends_to(progress, requests)
+                self._send_appends_to(progress, requests, min(state.commit, progress.commit_sent))
             progress.sends += len(sent) > before
         if self._transfer_to is not None:
             self._tell_successor(self._transfer_to)
@@ -279,16 +281,16 @@ class Leadership:
             < max(state.log.tail_start, state.log.last_index - state.config.caught_up_entries // 2)
         )
 
-    def _send_appends_to(self, progress: Progress, requests: dict[LogIndex, AppendRequest]) -> None:
+    def _send_appends_to(self, progress: Progress, requests: dict[LogIndex, AppendRequest], commit: LogIndex) -> None:
         state = self._state
         last_index = state.log.last_index
         while self._may_send(progress, last_index):
             request = self._next_append(progress, requests)
             if request is None:
                 return
-            state.send(progress.peer, request)
+            state.send(progress.peer, request if commit == request.commit else replace(request, commit=commit))
             progress.ask_again = False
-            progress.sent(request.prev_index + len(request.entries), state.commit)
+            progress.sent(request.prev_index + len(request.entries), commit)
         if progress.state is not ProgressState.REPLICATE:
             return
         if progress.ask_again:

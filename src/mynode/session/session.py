@@ -30,6 +30,7 @@ from mynode.session.locking import Locking, has_read_first, locks
 from mynode.session.runner import Runner, as_of
 from mynode.session.short import Shortcut
 from mynode.session.standing import Standings
+from mynode.session.state import EMPTY_STATE
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult
@@ -38,6 +39,7 @@ from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
+_IDLE: Final = TransactionStatus.IDLE
 _OPEN: Final = TransactionStatus.OPEN
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
@@ -338,7 +340,19 @@ class Session:
 
     def short_reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
         """The reply to a statement that has taken the shortcut."""
-        return self._runner.done(request, result, version).reply
+        standing = self.standing
+        is_plain = standing.state is EMPTY_STATE
+        return StatementReply(
+            request.session_id,
+            request.sequence,
+            version,
+            columns=result.columns or None,
+            rows=result.rows,
+            completion=result.completion,
+            transaction=_IDLE if standing.block is None else _OPEN,
+            timeout_ms=None if is_plain else standing.timeout_ms,
+            reported=None if is_plain else standing.reported,
+        )
 
     def short_failure(self, request: StatementRequest, error: MyNodeError) -> StatementReply:
         """The reply if its group got no view or no outcome."""

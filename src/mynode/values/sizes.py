@@ -23,7 +23,11 @@ def estimated_bytes(rows: Sequence[Row]) -> int:
     if not rows:
         return 0
     sample = rows[::_SAMPLED]
-    more = sum([value_bytes(value) for row in sample for value in row if type(value) in _OF_ANY_SIZE])
+    more = 0
+    for row in sample:
+        for value in row:
+            if type(value) in _OF_ANY_SIZE:
+                more += value.__sizeof__() if type(value) is str else value_bytes(value)
     return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more * len(rows) // len(sample)
 
 

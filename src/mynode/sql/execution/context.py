@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
 from datetime import datetime
 from random import Random
 from time import perf_counter
 from typing import Any, TypeAlias
+
+from msgspec import Struct, field
+from msgspec.structs import replace
 
 from mynode.base.errors import InvariantViolation, QueryMemoryError
 from mynode.base.limits import MAX_QUERY_BYTES, MIB, ROWS_PER_BATCH
@@ -30,13 +32,10 @@ from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 
-class Memory:
+class Memory(Struct):
     """Counts the approximate memory of one execution's operators, up to `limits.MAX_QUERY_BYTES`."""
 
-    __slots__ = ("held_bytes",)
-
-    def __init__(self) -> None:
-        self.held_bytes = 0
+    held_bytes: int = 0
 
     @property
     def little_bytes(self) -> int:
@@ -79,8 +78,7 @@ class Memory:
         self.held_bytes -= size_bytes
 
 
-@dataclass(slots=True)
-class ExecutionContext:
+class ExecutionContext(Struct):
     """One execution of a statement.
 
     Attributes:
