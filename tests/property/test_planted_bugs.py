@@ -1,4 +1,4 @@
-"""The simulation finds planted bugs outside Raft: in storage, machine, session, client and front doors.
+"""The simulation finds planted bugs outside Raft: in storage, machine, session, groups, client and front doors.
 
 Bugs in Raft are in `tests/property/test_raft_mutants.py`. `docs/verification.md` has a table of those here, which
 `make planted` computes. No test relies on what a particular seed does, since any change of timing changes that.
@@ -19,6 +19,8 @@ import structlog
 
 import mynode.machine.machine
 from mynode.actors.checkpointer import CheckpointerActor
+from mynode.actors.groups import GroupsActor
+from mynode.actors.session_door import SessionDoor
 from mynode.actors.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk_memory import MemoryFile
@@ -130,6 +132,23 @@ BUGS = {
             "fresh.answer(self.newest_view)",
         ),
         Bug("a view is served too early", StateMachineActor, "_serve_views", "if at_least <= applied", "if True"),
+    ],
+    "groups": [
+        Bug(
+            "a group reads the node's own state",
+            GroupsActor,
+            "_read",
+            "await self._access.open_fresh_view()",
+            "self._access.newest_view",
+        ),
+        Bug("a write is taken back after its group was proposed", SessionDoor, "recall", "ticket.may_commit", "False"),
+        Bug(
+            "a group succeeds despite a conflict",
+            GroupsActor,
+            "_write",
+            "self._answer_if_applied(ticket, result, request, view)",
+            "ticket.owner.finish(ticket, result, view.version, trio.current_time())",
+        ),
     ],
     "client": [
         Bug(

@@ -14,6 +14,7 @@ from itertools import product
 import pytest
 
 import mynode.machine.machine
+from mynode.session.statistics import StatementCounts
 from mynode.testing.linearizable import Kind, Operation, is_linearizable
 from mynode.testing.simulation import run_simulations, simulate
 from tests.support.examples import IS_SOAK
@@ -30,6 +31,16 @@ def test_histories_are_linearizable_and_nodes_equal(seed: int, lease_reads: bool
     except Exception as error:
         error.add_note("\n".join([*lines[-30:], f"again: simulate({seed}, {STEPS}, print, {lease_reads=})"]))
         raise
+
+
+def test_reads_and_writes_run_in_groups(monkeypatch: pytest.MonkeyPatch) -> None:
+    kinds: set[str] = set()
+    monkeypatch.setattr(StatementCounts, "had_company", lambda counts: kinds.add(counts.kind))
+    for seed in range(10):
+        simulate(seed, 1, lambda _: None)
+        if kinds >= {"select", "insert"}:
+            return
+    pytest.fail(f"only these statements formed groups: {kinds}")
 
 
 def test_a_seed_is_one_run_to_the_byte() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from operator import attrgetter
 from typing import Final, TypeAlias
 
 import trio
@@ -76,7 +77,8 @@ class FrontConnection:
             for reply in replies:
                 if not reply.is_final:
                     self._parts.release()
-            return replies + refused
+            # A session's next reply may have entered the queue while an earlier one waited outside.
+            return sorted(replies + refused, key=attrgetter("sequence")) if refused else replies
 
     def take_members(self) -> KnownMembers | None:
         """Return and clear the member list that `tell` has stored."""

@@ -43,7 +43,7 @@ from mynode.actors.ports import PeerMessage, PrecedenceMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, Version
-from mynode.base.limits import MAX_SESSIONS, PEER_INBOX_MESSAGES
+from mynode.base.limits import MAX_GROUPS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.keyspace import Areas
@@ -66,9 +66,9 @@ STATE_INBOX: Final = 2 * MAX_SESSIONS
 FRONT_INBOX: Final = 1_024
 ROUTER_INBOX: Final = 2 * MAX_SESSIONS
 LANE_INBOX: Final = MAX_SESSIONS
-RAFT_RESERVED: Final = MAX_SESSIONS + 2 * LOG_INBOX + PAGES_INBOX + 16
-"""Slots in raft's inbox for one `AbandonProposal` of each session and of the lane, and for the answers of log_store,
-checkpointer and state_machine.
+RAFT_RESERVED: Final = MAX_SESSIONS + MAX_GROUPS + 2 * LOG_INBOX + PAGES_INBOX + 16
+"""Slots in raft's inbox for one `AbandonProposal` of each session, each group and the lane, and for the answers of
+log_store, checkpointer and state_machine.
 """
 RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES + RAFT_RESERVED
 

@@ -47,6 +47,7 @@ class SessionDoor:
         self._alarms = alarms
         self._on_end = on_end
         self._behind: list[StatementRequest] = []
+        self._numbers_before = session.standing.last_numbers
         self.ticket: Ticket | None = None
         self.returned: Ticket | None = None
 
@@ -61,7 +62,7 @@ class SessionDoor:
         if is_idle and not self._inbox and not self._connection.overflow and (counts := session.for_group(request)):
             ticket = Ticket(self, session, request, counts, trio.current_time())
             if self._groups.post(ticket):
-                self.ticket = ticket
+                self.ticket, self._numbers_before = ticket, session.standing.last_numbers
                 session.began(request)
                 if (own_ms := session.standing.timeout_ms) is not None:
                     limit_s = (own_ms or request.timeout_ms) / 1000
@@ -82,6 +83,7 @@ class SessionDoor:
         """See `TicketOwner`."""
         if ticket.is_open:
             self.returned = ticket
+            self._session.standing.last_numbers = self._numbers_before
             self._inbox.post(ticket.request)
             self._close(ticket)
 

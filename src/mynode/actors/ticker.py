@@ -31,7 +31,7 @@ class Ticker:
         self._monotonic = monotonic
         self._owed = 0
         self._next_s = 0.0
-        self._sleep_ticks = 1
+        self._sleep_ticks = 1.0
         self._sleeping = trio.CancelScope()
 
     async def run(self, tick: Callable[[], None]) -> None:
@@ -49,9 +49,10 @@ class Ticker:
         self._sleeping.cancel()
 
     def end_nap(self) -> None:
-        """Wake the node for every tick again."""
+        """Wake the node for every tick again. The ticks keep their phase, or followers would campaign together."""
         if self._owed:
-            self.nap(1)
+            self._sleep_ticks, self._owed = max(0, self._next_s - self._monotonic()) / self._interval_s, 0
+            self._sleeping.cancel()
 
     def take_passed(self) -> int:
         """How many ticks of a nap have passed since the last call."""

@@ -47,16 +47,18 @@ class _Clock:
     Attributes:
         now: returns the time.
         turn: the length of a turn.
+        short_turns: how many turns may begin in `without_pause`.
         due: no turn ends before this time, so most calls of `pause_if_due` only compare it. (If several threads take
             turns, a turn may last twice as long.)
     """
 
-    __slots__ = ("due", "now", "turn")
+    __slots__ = ("due", "now", "short_turns", "turn")
 
     def __init__(self) -> None:
         self.now: Callable[[], float] = perf_counter
         self.turn: float = TURN_S
         self.due: float = 0
+        self.short_turns = 1
 
 
 _clock: Final = _Clock()
@@ -99,7 +101,7 @@ class TooLongError(MyNodeError):
 
 def without_pause(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
     """Call `work` outside `paced`. It ends with `TooLongError` after one or two turns, instead of pausing."""
-    _idle.turns_left = 1
+    _idle.turns_left = _clock.short_turns
     try:
         return work(*arguments)
     finally:
@@ -269,9 +271,10 @@ def counted_turns(calls: int) -> Iterator[None]:
 
     For tests and simulations that have the process to themselves.
     """
-    now, turn = _clock.now, _clock.turn
+    now, turn, short_turns = _clock.now, _clock.turn, _clock.short_turns
+    _clock.short_turns = max(1, 1_000 // calls)  # One tiny turn would not be enough to plan a short statement.
     _clock.now, _clock.turn, _clock.due = count().__next__, calls, 0
     try:
         yield
     finally:
-        _clock.now, _clock.turn, _clock.due = now, turn, 0
+        _clock.now, _clock.turn, _clock.due, _clock.short_turns = now, turn, 0, short_turns

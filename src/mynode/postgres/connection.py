@@ -297,19 +297,17 @@ class PostgresConnection:
             raise DuplicateCursorError(f'portal "{request.portal}" already exists')
         self._portals.pop(request.portal, None)
         layout = (request.formats, len(request.values), request.result_formats, statement.description)
+        decoders = statement.decoders
         if statement.layout != layout:
-            statement.decoders = await self._decoders(statement, request)
-            statement.layout = layout
+            decoders = await self._decoders(statement, request)
+            if len(request.values) + len(request.result_formats) <= _DECODERS_KEPT:
+                statement.layout, statement.decoders = layout, decoders
         length = sum(map(len, filter(None, request.values))) + 8 * len(request.values)
         if length <= PORTION:
-            values = tuple(map(_decoded, statement.decoders, request.values))
+            values = tuple(map(_decoded, decoders, request.values))
         else:
-            values = await in_turns(
-                length, partial(tuple, map(_decoded, statement.decoders, with_pauses(request.values)))
-            )
+            values = await in_turns(length, partial(tuple, map(_decoded, decoders, with_pauses(request.values))))
         values = values[: statement.used]
-        if len(request.values) + len(request.result_formats) > _DECODERS_KEPT:
-            statement.layout, statement.decoders = None, ()
         portal = Portal(request.portal, statement, values, request.result_formats, kept_bytes=ENTRY_BYTES + length)
         self._portals[request.portal] = portal
         self._keep(portal)

@@ -19,6 +19,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.limits import LANE_BATCH_BYTES, SHORT_RESULT_BYTES
 from mynode.base.pausing import without_pause
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import changes_catalog
 from mynode.relation.counters import Numbers, NumbersNeeded
 from mynode.session.api import Row, StatementRequest, check_columns
 from mynode.session.standing import Standing
@@ -45,7 +46,7 @@ NO_SETTINGS: Final = cast("SessionSettings", _NoSettings())
 
 
 class Shortcut:
-    """Runs short statements in one transaction, whose view and catalog must not change meanwhile.
+    """Runs short statements in one transaction, whose view must not change meanwhile.
 
     Invariant: an attempt that fails leaves nothing behind, except in the read set.
     """
@@ -59,7 +60,7 @@ class Shortcut:
         self._no_numbers = Numbers(engine.numbers)
         self._most_bytes = transaction.writes.size_bytes + LANE_BATCH_BYTES
         self._last: tuple[object, PreparedStatement] | None = None
-        """The plan of the last statement, after everything on which it depends."""
+        """The plan of the last statement, after everything on which it depends except the catalog, see `setval`."""
 
     def read(self, standing: Standing, request: StatementRequest) -> WriteResult | None:
         """The result of a query; None if it must take the usual way."""
@@ -94,7 +95,7 @@ class Shortcut:
             context.deferral = standing.block.deferral
         types = python_types(request.parameters)
         key = (request.sql, types, request.parameter_types, request.known_columns, standing.meaning)
-        if self._last is not None and self._last[0] == key:
+        if self._last is not None and self._last[0] == key and not changes_catalog(self.transaction):
             prepared = self._last[1]
             run = prepared.run_again(context)
         else:

@@ -21,11 +21,13 @@ from mynode.client.client import Client
 from mynode.torture.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
 from mynode.torture.history import Anomaly, Operation, Outcome, Value
 from mynode.torture.postgres import Connect, PostgresDatabase
-from mynode.torture.workloads import WORKLOADS, SchemaChanges, Tickets, Workload
+from mynode.torture.workloads import WORKLOADS, Bursts, SchemaChanges, Tickets, Workload
 
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
 _ROUND_S: Final = 0.25
 _JITTER_S: Final = 0.008
+_BURST_CLIENTS: Final = 10
+_BURST_PAUSE_S: Final = 1.0
 _SCHEMA_SHARE: Final = 0.03
 _LAST_TIMEOUT_S: Final = 10.0
 
@@ -49,7 +51,7 @@ class Clients:
         self._processes = count()
         self._began_s = trio.current_time()
         self._workloads = {kind: kind() for kind in WORKLOADS}
-        self._rounds = [each for kind, each in self._workloads.items() if kind is not SchemaChanges]
+        self._rounds = [each for kind, each in self._workloads.items() if kind not in (SchemaChanges, Bursts)]
         random.shuffle(self._rounds)
         self.histories: Mapping[Workload, list[Operation]] = {each: [] for each in self._workloads.values()}
         self.surprises: list[Anomaly] = []
@@ -82,6 +84,7 @@ class Clients:
         async with trio.open_nursery() as nursery:
             for number in range(clients):
                 nursery.start_soon(self._work_in_rounds, bool(number % 2), Random(self._random.random()))
+            nursery.start_soon(self._work_in_bursts, Random(self._random.random()))
             for _ in range(steady_writers):
                 nursery.start_soon(self._write_steadily, Random(self._random.random()))
 
@@ -99,6 +102,18 @@ class Clients:
                         workload = self._workloads[SchemaChanges]
                     for _ in range(random.randint(1, 2)):
                         process = await self._run_any(process, workload, database, random)
+
+    async def _work_in_bursts(self, random: Random) -> None:
+        workload = self._workloads[Bursts]
+        assert isinstance(workload, Bursts)
+        while True:
+            # The shortest limits end while the entry of a group is on its way.
+            database = OwnDatabase(self._client, random.choice((random.uniform(0.002, 0.02), 0.5, 2.0)))
+            for plans in workload.choose_many(random, _BURST_CLIENTS):
+                async with trio.open_nursery() as nursery:
+                    for plan in plans:
+                        nursery.start_soon(self._run, next(self._processes), workload, database, *plan)
+            await trio.sleep(random.uniform(0, _BURST_PAUSE_S))
 
     async def _write_steadily(self, random: Random) -> None:
         database, process = OwnDatabase(self._client, max(_TIMEOUTS_S)), next(self._processes)

@@ -278,6 +278,7 @@ class Sets(Workload):
     """Single statements add elements to sets, and read whole sets."""
 
     name = "set"
+    table = "element"
     tables = ("CREATE TABLE element (set_id INTEGER, element INTEGER NOT NULL)",)
 
     def __init__(self) -> None:
@@ -292,16 +293,41 @@ class Sets(Workload):
         assert isinstance(asked, tuple)
         key, element = asked
         if function == "add":
-            await database.execute("INSERT INTO element VALUES ($1, $2)", key, element)
+            await database.execute(self._insert(key), key, element)
             return asked
-        rows = await database.execute("SELECT element FROM element WHERE set_id = $1 ORDER BY element", key)
+        rows = await database.execute(f"SELECT element FROM {self.table} WHERE set_id = $1 ORDER BY element", key)
         return key, tuple(int(str(found)) for (found,) in rows)
+
+    def _insert(self, key: int) -> str:
+        return "INSERT INTO element VALUES ($1, $2)"
 
     def last(self) -> Iterator[Plan]:
         return (("read", (key, None)) for key in self._keys.all)
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_sets(history)
+
+
+class Bursts(Sets):
+    """Like `Sets`, but many clients send the same statement at the same moment, so that nodes form groups of them."""
+
+    name = "bursts"
+    table = "burst"
+    tables = ("CREATE TABLE burst (set_id INTEGER, element INTEGER, seen INTEGER, PRIMARY KEY (set_id, element))",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._keys = Keys(uses=2, at_once=1)
+
+    def choose_many(self, random: Random, clients: int) -> tuple[list[Plan], list[Plan]]:
+        """A burst of writes, and the burst of reads that follows it."""
+        key = self._keys.take(random)
+        return [("add", (key, next(self._numbers))) for _ in range(clients)], [("read", (key, None))] * clients
+
+    def _insert(self, key: int) -> str:
+        """In every third set, a statement reads its neighbor's row, so that groups conflict."""
+        seen = "NULL" if key % 3 else "(SELECT element FROM burst WHERE set_id = $1 AND element = $2 - 1)"
+        return f"INSERT INTO burst VALUES ($1, $2, {seen})"
 
 
 class Tickets(Workload):
@@ -380,6 +406,7 @@ WORKLOADS: Final[Sequence[type[Workload]]] = (
     SingleRegisters,
     Bank,
     Sets,
+    Bursts,
     Tickets,
     OnCall,
     SchemaChanges,

@@ -1,0 +1,295 @@
+"""Groups and the shortcut really happen, and clients cannot tell them from the usual way. In virtual time."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+import pytest
+import trio
+from trio.testing import MockClock
+
+from mynode.actors import groups
+from mynode.actors.state_access import StateAccess
+from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
+from mynode.base.pausing import counted_turns
+from mynode.raft.core import RaftCore
+from mynode.session.api import CancelRequest, Row, StatementReply, StatementRequest, Value
+from mynode.session.session import Session
+from mynode.session.statistics import Statistics
+from mynode.testing.in_process import LATENCY_S, InProcessCluster, SqlClient
+
+INSERT = "INSERT INTO t VALUES (?, 0)"
+COUNT = "SELECT count(*) FROM t"
+
+
+@pytest.fixture(autouse=True)
+def short(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The statements that the shortcut has answered. Every statement tries it, however the last attempt went."""
+    answered: list[str] = []
+    reply = Session.short_reply
+
+    def noted(self: Session, request: StatementRequest, *others: Any) -> StatementReply:
+        answered.append(request.sql)
+        return reply(self, request, *others)
+
+    def known(self: Statistics, sql: str) -> object:
+        counts = self.counts_of(sql)
+        counts.detours = 0
+        return counts
+
+    monkeypatch.setattr(Session, "short_reply", noted)
+    monkeypatch.setattr(Statistics, "known", known)
+    return answered
+
+
+class Crowd:
+    """Numbered sessions on one connection to a follower, or to the only node. `other` is a session on the leader."""
+
+    def __init__(self, cluster: InProcessCluster, leader: int) -> None:
+        self.cluster = cluster
+        self.node_id = leader % len(cluster.nodes) + 1
+        self.node = cluster.nodes[self.node_id]
+        self.connection = self.node.front.connect()
+        self.other = SqlClient(cluster.nodes[leader])
+        self._sequences = count(1)
+
+    def request(self, session: int, sql: str, *parameters: Value) -> StatementRequest:
+        return StatementRequest(session.to_bytes(16), next(self._sequences), sql, parameters, 20_000, False, 0)
+
+    def inserts(self, *keys: int) -> list[StatementRequest]:
+        return [self.request(session, INSERT, key) for session, key in enumerate(keys)]
+
+    async def replies(self, number: int) -> list[StatementReply]:
+        replies: list[StatementReply] = []
+        while len(replies) < number:
+            replies += await self.connection.replies()
+        return replies
+
+    async def answers(self, number: int) -> list[list[Row] | str]:
+        """The rows or the SQLSTATE of the next replies, by session."""
+        replies = sorted(await self.replies(number), key=lambda reply: reply.session_id)
+        return [reply.error.sqlstate if reply.error else list(reply.rows) for reply in replies]
+
+    async def run(self, requests: Sequence[StatementRequest]) -> list[list[Row] | str]:
+        self.connection.submit(requests)
+        return await self.answers(len(requests))
+
+    async def open(self, sessions: int) -> None:
+        """The first statement of a session takes longer to arrive, so it could miss its group."""
+        await self.run([self.request(session, "SHOW timezone") for session in range(sessions)])
+
+    async def both(self, sql: str) -> list[list[Row] | str]:
+        return await self.run([self.request(0, sql), self.request(1, sql)])
+
+    async def script(self, session: int, script: str) -> list[list[Row] | str]:
+        return [(await self.run([self.request(session, sql)]))[0] for sql in script.split("; ")]
+
+    def isolate(self) -> None:
+        self.cluster.network.partition([self.node_id], sorted(self.cluster.nodes.keys() - {self.node_id}))
+
+
+@asynccontextmanager
+async def crowd_on(size: int) -> AsyncIterator[Crowd]:
+    with counted_turns(1_000), trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            cluster = InProcessCluster(size, seed=1, nursery=nursery, checkpoint_entries=10, segment_bytes=4_096)
+            await cluster.start_all()
+            crowd = Crowd(cluster, await cluster.leader())
+            await crowd.script(0, "CREATE TABLE t (id INTEGER PRIMARY KEY, n BIGINT); CREATE SEQUENCE s")
+            await crowd.open(3)
+            yield crowd
+            nursery.cancel_scope.cancel()
+
+
+async def test_writes_share_an_entry_and_reads_share_a_fresh_view(short: list[str], autojump_clock: MockClock) -> None:
+    async with crowd_on(3) as crowd:
+        crowd.connection.submit(requests := crowd.inserts(1, 2, 3))
+        assert len({reply.version for reply in await crowd.replies(3)}) == 1
+        assert await crowd.run([replace(request, is_retry=True) for request in requests]) == [[]] * 3
+        await crowd.other.execute(INSERT, 4)
+        assert await crowd.both(COUNT) == [[(4,)]] * 2
+        assert short == [INSERT] * 3 + [COUNT] * 2
+
+
+async def test_a_statement_that_fails_leaves_nothing_in_its_group(short: list[str], autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        sql = "INSERT INTO t VALUES (?), (?)"
+        requests = [crowd.request(session, sql, *keys) for session, keys in enumerate([(1, 2), (3, 1), (4, 5)])]
+        assert await crowd.run(requests) == [[], "23505", []]
+        assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(1,), (2,), (4,), (5,)]
+        assert short == [sql]
+
+
+@pytest.mark.parametrize(
+    ("setting", "sql"),
+    [
+        ("CREATE ROLE guest; SET ROLE guest", COUNT),
+        ("CREATE ROLE guest; SET ROLE guest", "UPDATE t SET n = 1"),
+        ("SET TIME ZONE 'Asia/Tokyo'", "SELECT to_timestamp(id)::text FROM t"),
+        ("SET intervalstyle = iso_8601", "SELECT (id * INTERVAL '1 day')::text FROM t"),
+        ("CREATE SCHEMA a; CREATE TABLE a.t (id INTEGER); SET search_path = a", COUNT),
+        ("CREATE TEMPORARY TABLE t (id INTEGER)", COUNT),
+        ("CREATE DATABASE d; SET database = d", COUNT),
+        ("SET application_name = 'a'", "UPDATE t SET n = 1 RETURNING current_setting('application_name')"),
+        ("SELECT nextval('s')", "SELECT currval('s')"),
+        ("SELECT nextval('s')", "UPDATE t SET n = lastval() RETURNING n"),
+    ],
+)
+async def test_sessions_of_a_group_keep_their_own_settings(setting: str, sql: str, autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        await crowd.script(1, f"INSERT INTO t VALUES (1); {setting}")
+        alone = await crowd.script(0, sql) + await crowd.script(1, sql)
+        assert alone[0] != alone[1]
+        for order in ((0, 1), (1, 0)):
+            assert await crowd.run([crowd.request(session, sql) for session in order]) == alone
+
+
+async def test_a_group_that_loses_a_conflict_does_not_change_currval(autojump_clock: MockClock) -> None:
+    async with crowd_on(3) as crowd:
+        await crowd.run(crowd.inserts(0, 1))
+        before = await crowd.both("SELECT nextval('s')")
+        await crowd.other.execute("UPDATE t SET n = 7")
+        sql = "UPDATE t SET n = currval('s') + 0 * nextval('s') WHERE id = ? RETURNING n"
+        assert await crowd.run([crowd.request(session, sql, session) for session in (0, 1)]) == before
+
+
+async def test_a_write_that_is_cancelled_after_its_proposal_has_an_unknown_outcome(autojump_clock: MockClock) -> None:
+    async with crowd_on(3) as crowd:
+        early, late, _ = requests = crowd.inserts(1, 2, 3)
+        crowd.connection.submit([*requests, CancelRequest(early.session_id, early.sequence)])
+        await trio.sleep(LATENCY_S)
+        crowd.connection.submit([CancelRequest(late.session_id, late.sequence)])
+        assert await crowd.answers(3) == ["57014", "40003", []]
+        assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(2,), (3,)]
+
+
+async def test_a_group_that_reaches_its_node_in_a_snapshot_is_not_reported_as_refused(
+    monkeypatch: pytest.MonkeyPatch,
+    autojump_clock: MockClock,
+) -> None:
+    """The node proposes the entry again, and the second one conflicts with the first."""
+    monkeypatch.setattr(RaftCore, "log_wanted_after", None)  # The leader does not keep its log for the node.
+    async with crowd_on(3) as crowd, trio.open_nursery() as nursery:
+        crowd.connection.submit(crowd.inserts(1, 2))
+        await trio.sleep(1.5 * LATENCY_S)
+        crowd.isolate()
+        for _ in range(60):
+            await crowd.other.execute(f"UPDATE t SET n = n + 1 RETURNING '{'x' * 200}'")
+        leader = crowd.cluster.nodes[await crowd.cluster.leader()]
+        for key in count(10):
+            if (await leader.status()).first_log_index > 10:
+                break
+            await crowd.other.execute(INSERT, key)
+            await trio.sleep(0.05)
+        nursery.start_soon(crowd.node.front.drain)
+        crowd.cluster.network.heal()
+        assert await crowd.answers(2) == [[], []]
+
+
+@pytest.mark.parametrize("forged", [{"sequence": 0}, {"sequence": 2**64 - 1}, {"sequence": 1}, {"floor": 2**64 - 1}])
+async def test_a_forged_request_does_not_harm_its_group(forged: dict[str, Any], autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        bad, good = crowd.inserts(1, 2)
+        answers = await crowd.run([replace(bad, timeout_ms=100, **forged), good])
+        assert answers[1] == []
+        assert await crowd.other.execute(COUNT) == [(answers.count([]),)]
+
+
+async def test_a_request_that_arrives_on_two_connections_is_applied_once(autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        request = crowd.request(5, "INSERT INTO t SELECT count(*) FROM t")
+        crowd.node.front.connect().submit([request])
+        assert await crowd.run([request]) == [[]]
+        assert await crowd.other.execute(COUNT) == [(1,)]
+
+
+async def test_long_statements_leave_their_group(short: list[str], autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        sql = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < {}) SELECT max(n) FROM r"
+        for steps in (3, 3_000):
+            assert await crowd.both(f"SELECT ({sql.format(steps)})") == [[(steps,)]] * 2
+            assert len(short) == 2
+
+
+async def test_a_group_stores_no_result_that_is_too_large(autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        await crowd.run(crowd.inserts(0, 1))
+        sql = f"UPDATE t SET n = 1 RETURNING repeat('x', id * {MAX_STORED_RESULT_BYTES})"
+        assert [answer == "54000" for answer in await crowd.both(sql)] == [True, True]
+
+
+async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(
+    monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
+) -> None:
+    monkeypatch.setattr(groups, "encode_result", lambda _: 1 / 0)
+    async with crowd_on(1) as crowd:
+        assert await crowd.run(crowd.inserts(0, 1)) == [[], []]
+
+
+async def test_impatient_clients_leave_a_bounded_number_of_proposals(
+    monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
+) -> None:
+    monkeypatch.setattr(groups, "MAX_GROUPS", 3)
+    waiting: list[None] = []
+    propose = StateAccess.propose
+
+    async def counted(*arguments: Any) -> object:
+        waiting.append(None)
+        try:
+            return await propose(*arguments)
+        finally:
+            waiting.pop()
+
+    monkeypatch.setattr(StateAccess, "propose", counted)
+    async with crowd_on(3) as crowd:
+        crowd.isolate()
+        for _ in range(6):
+            assert await crowd.run([replace(each, timeout_ms=5) for each in crowd.inserts(0, 1)]) == ["40003"] * 2
+        assert len(waiting) == 3
+
+
+async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[str], autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        sessions = range(CONNECTION_OUTBOX_REPLIES + 2)
+        await crowd.open(len(sessions))
+        requests = [crowd.request(session, sql) for sql in (COUNT, "SHOW timezone") for session in sessions]
+        crowd.connection.submit(requests)
+        await trio.sleep(0.1)
+        last = {reply.session_id: reply.sequence for reply in await crowd.replies(len(requests))}
+        assert last == {request.session_id: request.sequence for request in requests}
+        assert len(short) == len(sessions)
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        f"ROLLBACK; BEGIN READ ONLY; {COUNT}; {COUNT}; INSERT INTO t VALUES (1); {COUNT}",
+        "INSERT INTO t VALUES (1); SAVEPOINT a; INSERT INTO t VALUES (2); INSERT INTO t VALUES (3), (1); ROLLBACK TO a",
+        "INSERT INTO t VALUES (1); DECLARE c CURSOR FOR SELECT * FROM t; INSERT INTO t VALUES (2); FETCH ALL c",
+        "CREATE TABLE u (t INTEGER REFERENCES t DEFERRABLE INITIALLY DEFERRED); INSERT INTO u VALUES (1)",
+        "CREATE TABLE u (a INTEGER UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO u VALUES (1), (1)",
+        "SELECT * FROM t; ALTER TABLE t ADD m INTEGER DEFAULT 3; INSERT INTO t VALUES (1); SELECT * FROM t",
+        "SELECT set_config('timezone', 'Asia/Tokyo', true); SELECT to_timestamp(0)::text",
+        "SELECT nextval('s'); INSERT INTO t VALUES (nextval('s')); SELECT currval('s'), lastval()",
+        f"{COUNT}; CREATE VIEW v AS SELECT nextval('s'); SELECT nextval('s'); SELECT * FROM v; SELECT lastval()",
+        "CREATE TABLE u (id SERIAL, n BIGINT); INSERT INTO u (n) VALUES (0); "
+        + "INSERT INTO u (n) VALUES (setval('u_id_seq', 50)); " * 2
+        + "SELECT id FROM u ORDER BY id",
+        "INSERT INTO t SELECT generate_series(1, 3); SELECT 1 / (3 - id) FROM t",
+    ],
+)
+async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
+    script: str, short: list[str], monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
+) -> None:
+    async def answers() -> object:
+        async with crowd_on(1) as crowd:
+            return await crowd.script(0, f"BEGIN; {COUNT}; {script}; COMMIT; SELECT * FROM t")
+
+    with_shortcut = await answers()
+    assert short
+    monkeypatch.setattr(Session, "run_short", lambda *_: None)
+    assert await answers() == with_shortcut

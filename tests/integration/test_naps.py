@@ -1,0 +1,53 @@
+"""Idle nodes nap, and that neither delays an election nor shortens the promise behind a lease. In virtual time."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+from trio.testing import MockClock
+
+from mynode.actors.raft import RaftActor
+from mynode.actors.ticker import Ticker
+from mynode.base.errors import NoQuorumError
+from mynode.base.limits import TICK_MS
+from mynode.testing.in_process import SqlClient
+from tests.integration.test_leases import cluster_with
+
+
+async def test_a_nap_never_counts_a_tick_early_or_twice(autojump_clock: MockClock) -> None:
+    ticker, began = Ticker(1), trio.current_time()
+    woken: list[float] = []
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(ticker.run, lambda: woken.append(trio.current_time() - began))
+        ticker.nap(5)
+        for time, passed in ((0.5, 0), (2.5, 2), (2.75, 0), (5.5, 2)):
+            await trio.sleep_until(began + time)
+            assert ticker.take_passed() == passed
+        ticker.nap(10)
+        await trio.sleep(1.5)
+        assert ticker.take_passed() == 1
+        ticker.end_nap()
+        await trio.sleep(2)
+        assert (woken, ticker.take_passed()) == ([5, 7.5, 8.5], 0)
+        nursery.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize("idle_s", [2.0, 2.2, 2.4, 2.6])
+async def test_napping_nodes_replace_a_silent_leader_soon_but_only_after_its_lease(
+    idle_s: float, monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
+) -> None:
+    woken: list[None] = []
+    tick = RaftActor.tick
+    monkeypatch.setattr(RaftActor, "tick", lambda self: woken.append(tick(self)))
+    async with cluster_with(lease_reads=True) as cluster:
+        leader = await cluster.leader()
+        await trio.sleep(1.5)
+        woken.clear()
+        await trio.sleep(idle_s)
+        assert len(woken) < len(cluster.nodes) * idle_s * 1000 / TICK_MS / 5
+        assert await cluster.leader() == leader
+        others = sorted(cluster.nodes.keys() - {leader})
+        cluster.network.partition([leader], others)
+        await SqlClient(cluster.nodes[others[0]]).execute("UPDATE t SET value = 1", timeout_s=1.5)
+        with pytest.raises(NoQuorumError):
+            await SqlClient(cluster.nodes[leader]).execute("SELECT value FROM t", timeout_s=0.1)
