@@ -131,7 +131,7 @@ BUGS = {
             "self._ask_raft(ReadAsk(fresh))",
             "fresh.answer(self.newest_view)",
         ),
-        Bug("a view is served too early", StateMachineActor, "_serve_views", "if at_least <= applied", "if True"),
+        Bug("a view is served too early", StateMachineActor, "_serve_views", "at_least <= applied_index", "True"),
     ],
     "groups": [
         Bug(
