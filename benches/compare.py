@@ -2,7 +2,8 @@
 
 Each system runs five durable nodes on this machine. Every workload runs twice, with all clients at the leader and with
 the clients spread over the nodes, and the better rate counts. Systems whose programs are not on the PATH are left out.
-All get their reads and writes from one program in Go. The system "python" is MyNode with its own client instead.
+The load comes from a program in Go, except that toyDB brings its own in Rust.
+The system "python" is MyNode with its own client instead.
 """
 
 from __future__ import annotations
@@ -135,7 +136,7 @@ async def start_toydb(directory: Path) -> Started:
 
 
 SYSTEMS: dict[str, tuple[Start, tuple[str, ...], tuple[str, ...]]] = {
-    "mynode": (partial(start_mynode, partial(go_load, "mynode")), ("go",), ("read", "write")),
+    "mynode": (partial(start_mynode, partial(go_load, "mynode")), ("go",), ("read", "write", "transfer")),
     "python": (partial(start_mynode, mynode_load), (), ("read", "write", "transfer")),
     "etcd": (start_etcd, ("etcd", "go"), ("read", "write")),
     "rqlite": (start_rqlite, ("rqlited", "go"), ("read", "write")),

@@ -1,4 +1,4 @@
-// The load of compare.py for MyNode, etcd and rqlite: load SYSTEM read|write CLIENTS SECONDS ADDRESS...
+// The load of compare.py for MyNode, etcd and rqlite: load SYSTEM read|write|transfer CLIENTS SECONDS ADDRESS...
 //
 // It is written in Go, so that a slow client does not hold these systems back. It prints the operations a second.
 package main
@@ -22,12 +22,15 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-const rows = 1000
+const rows, accounts = 1000, 100
 
 var value = strings.Repeat("x", 64)
 
 // A node reads or writes one row, and ends the program if that fails.
-type node struct{ read, write func(id int64) }
+type node struct {
+	read, write func(id int64)
+	transfer    func(giver, taker int64) // only MyNode
+}
 
 func must[T any](result T, err error) T {
 	if err != nil {
@@ -94,6 +97,8 @@ func main() {
 			for node := nodes[client%len(nodes)]; time.Since(began) < duration; {
 				if number := count.Add(1); reads {
 					node.read(first + rand.Int63n(rows))
+				} else if giver := rand.Int63n(accounts); os.Args[2] == "transfer" {
+					node.transfer(giver, (giver+1+rand.Int63n(accounts-1))%accounts)
 				} else {
 					node.write(first + number)
 				}

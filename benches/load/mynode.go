@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"log"
 	"runtime"
+	"strconv"
 	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -17,6 +19,7 @@ type session struct {
 	id       []byte
 	sequence int64
 	floor    any
+	requests chan<- []any
 	replies  chan []any
 }
 
@@ -50,26 +53,66 @@ func mynode(address string) node {
 			}
 		}
 	}()
-	execute := func(tag, sql string, parameters ...any) {
+	borrow := func(work func(*session)) {
 		var s *session
 		select {
 		case s = <-idle:
 		default:
-			s = &session{id: []byte(rand.Text()[:16]), floor: 0, replies: make(chan []any, 1)}
+			s = &session{id: []byte(rand.Text()[:16]), floor: 0, requests: requests, replies: make(chan []any, 1)}
 			sessions.Store(string(s.id), s)
 		}
-		s.sequence++
-		requests <- []any{s.id, s.sequence, 1, sql, append([]any{}, parameters...), 30000, false, s.floor}
-		reply := <-s.replies
-		if completion, ok := reply[4].([]any); !ok || completion[0] != tag {
-			log.Fatal(reply)
-		}
-		s.floor = reply[6]
+		work(s)
 		idle <- s
 	}
-	execute("CREATE TABLE", "CREATE TABLE IF NOT EXISTS t (id BIGINT PRIMARY KEY, value TEXT NOT NULL)")
+	borrow(func(s *session) {
+		s.expect("CREATE TABLE", "CREATE TABLE IF NOT EXISTS t (id BIGINT PRIMARY KEY, value TEXT NOT NULL)")
+		s.expect("CREATE TABLE", "CREATE TABLE IF NOT EXISTS account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
+		s.execute("INSERT INTO account SELECT n - 1, 1000 FROM generate_series(1, ?::int) AS n ON CONFLICT DO NOTHING", accounts)
+	})
 	return node{
-		read:  func(id int64) { execute("SELECT 1", "SELECT value FROM t WHERE id = ?", id) },
-		write: func(id int64) { execute("INSERT 0 1", "INSERT INTO t VALUES (?, ?)", id, value) },
+		read: func(id int64) {
+			borrow(func(s *session) { s.expect("SELECT 1", "SELECT value FROM t WHERE id = ?", id) })
+		},
+		write: func(id int64) {
+			borrow(func(s *session) { s.expect("INSERT 0 1", "INSERT INTO t VALUES (?, ?)", id, value) })
+		},
+		transfer: func(giver, taker int64) {
+			borrow(func(s *session) {
+				for !s.transfer(giver, taker) {
+				}
+			})
+		},
 	}
+}
+
+// transfer does what `mynode bench transfer` does. It returns false after a conflict.
+func (s *session) transfer(giver, taker int64) bool {
+	s.expect("BEGIN", "BEGIN")
+	for index, account := range []int64{giver, taker} {
+		rows := s.expect("SELECT 1", "SELECT balance FROM account WHERE id = ?", account)
+		balance := must(strconv.Atoi(fmt.Sprint(rows.([]any)[0].([]any)[0])))
+		s.expect("UPDATE 1", "UPDATE account SET balance = ? WHERE id = ?", balance+2*index-1, account)
+	}
+	failure, failed := s.execute("COMMIT")[5].([]any)
+	if failed && failure[0] != "40001" {
+		log.Fatal(failure)
+	}
+	return !failed
+}
+
+func (s *session) execute(sql string, parameters ...any) []any {
+	s.sequence++
+	s.requests <- []any{s.id, s.sequence, 1, sql, append([]any{}, parameters...), 30000, false, s.floor}
+	reply := <-s.replies
+	s.floor = reply[6]
+	return reply
+}
+
+// expect returns the rows of a statement, which must end with this command tag.
+func (s *session) expect(tag, sql string, parameters ...any) any {
+	reply := s.execute(sql, parameters...)
+	if completion, ok := reply[4].([]any); !ok || completion[0] != tag {
+		log.Fatal(reply)
+	}
+	return reply[3]
 }
