@@ -38,7 +38,7 @@ unit: .venv/.dev ## Run all tests, with a worker for each processor and one for 
 	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --maxprocesses 8 --dist loadgroup
 
 soak: .venv/.dev ## Run the random tests for much longer
-	MYNODE_LONG=1 $(BIN)/pytest tests/property --numprocesses auto --maxprocesses 8 --dist loadgroup
+	MYNODE_LONG=1 $(BIN)/pytest tests/property tests/unit/sql/test_function_turns.py tests/unit/storage --numprocesses auto --maxprocesses 8 --dist loadgroup
 
 metamorphic: .venv/.dev ## Check 100,000 random queries against one another; prints the seed
 	@$(BIN)/python -m tests.support.metamorphic

@@ -16,8 +16,10 @@ from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing.cluster import NodeProcess, open_node, real_cluster
 from mynode.trio import connect
 
-OLDER = "HEAD~20"
+OLDER = "724e395"
 REPOSITORY = Path(mynode.__file__).parents[2]
+
+pytestmark = pytest.mark.cluster
 
 
 def older_source(directory: Path) -> Path:

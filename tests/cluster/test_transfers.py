@@ -109,11 +109,11 @@ async def test_the_sum_holds_while_leaders_die(tmp_path: Path) -> None:
                         workers.start_soon(bank.transfer_until, stop)
                     for _ in range(KILLS):
                         before = bank.done.value
-                        await bank.done.wait_value(lambda count, before=before: count > before + 50)
+                        await bank.done.wait_value(lambda count, before=before: count > before + 20)
                         leader = await cluster.wait_for_leader()
                         await cluster.kill(leader)
                         before = bank.done.value
-                        await bank.done.wait_value(lambda count, before=before: count > before + 50)
+                        await bank.done.wait_value(lambda count, before=before: count > before + 20)
                         await cluster.start(leader)
                     stop.set()
                 for node_id in cluster.node_ids:

@@ -9,6 +9,7 @@ from mynode.base.errors import CorruptionError
 from mynode.storage.pages.check import check_pages
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES
+from tests.support.examples import IS_SOAK
 from tests.support.page_engine import PageWorkload, State, state_of
 
 
@@ -45,7 +46,7 @@ def test_the_small_file_is_what_the_tests_need() -> None:
     assert not check.problems
 
 
-@pytest.mark.parametrize(("mask", "step"), [(0xFF, 1), (0x01, 7), (0x80, 11)])
+@pytest.mark.parametrize(("mask", "step"), [(0xFF, 1 if IS_SOAK else 5), (0x01, 7), (0x80, 11)])
 def test_every_byte_flipped_one_at_a_time(mask: int, step: int) -> None:
     """Found where it lies, or the state is that of a checkpoint. Of padding and uniform values, a sample is enough."""
     disk, workload = small_file()
