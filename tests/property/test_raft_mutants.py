@@ -215,7 +215,7 @@ FOUND_BY_SCHEDULES = [
         "round_is_confirmed",
         "progress.answered_round >= round_",
         "progress.answered_round >= 0",
-        first_seed=73,
+        first_seed=119,
     ),
     Bug(
         "a read joins a round that runs",
@@ -223,7 +223,7 @@ FOUND_BY_SCHEDULES = [
         "ask",
         "self._waiting[origin, token] = None",
         "(self._asked if self._round else self._waiting)[origin, token] = None",
-        first_seed=15,
+        first_seed=33,
     ),
     Bug(
         "a pre-vote raises the term",
