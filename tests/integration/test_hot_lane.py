@@ -169,3 +169,24 @@ async def test_a_leader_that_loses_its_answers_leaves_the_sessions_to_themselves
                     cluster.network.cut = {(leader, other)}
                     await trio.sleep(0.3)
             cluster.network.heal()
+
+
+@pytest.mark.parametrize("step", ["current_setting('app.step')::int", "currval('steps')"])
+async def test_contended_statements_see_their_own_sessions(step: str, autojump_clock: MockClock) -> None:
+    async def work(client: SqlClient) -> None:
+        for _ in range(5):
+            await client.execute(f"UPDATE tally SET n = n + {step}")
+
+    async with counting(3, seed=1) as cluster:
+        clients = [SqlClient(node) for node in 2 * list(cluster.nodes.values())]
+        await clients[0].execute("CREATE TABLE tally AS SELECT 0 AS n")
+        await clients[0].execute("CREATE SEQUENCE steps")
+        total = 0
+        for client in clients:
+            [(number,)] = (await client.execute("SELECT nextval('steps')")).rows
+            await client.execute(f"SET app.step = '{number}'")
+            total += 5 * number
+        async with trio.open_nursery() as nursery:
+            for client in clients:
+                nursery.start_soon(work, client)
+        assert (await clients[0].execute("SELECT n FROM tally")).rows == [(total,)]

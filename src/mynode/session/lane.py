@@ -58,7 +58,7 @@ from mynode.base.limits import (
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.machine.commands import BatchCommand, Request
-from mynode.machine.outcomes import Committed, Conflicted, stored_outcome
+from mynode.machine.outcomes import Committed, Conflicted, outcome_key, stored_outcome
 from mynode.mvcc.keyspace import Areas
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -212,6 +212,16 @@ class Lane:
         """
         try:
             outcome = yield from propose_command(batch.command(), head_start)
+            if isinstance(outcome, Conflicted) and outcome.key == outcome_key(min(batch.requests)):
+                # A node that gets its own entry in a snapshot proposes it again, and sees only the copy's conflict.
+                view = yield from open_view(OpenView(0))
+                found: dict[SessionId, LaneAnswer] = {
+                    session: LaneSettled(stored, had_company=False)
+                    for session, request in batch.requests.items()
+                    if (stored := stored_outcome(view, session, request.sequence, floor=request.floor))
+                }
+                if len(found) == len(batch.requests):
+                    return found
         except MyNodeError:
             return dict.fromkeys(batch.requests, LaneRefusal.MAYBE_EXECUTED)
         if isinstance(outcome, Conflicted):
