@@ -183,10 +183,10 @@ async def test_contended_statements_see_their_own_sessions(step: str, autojump_c
         await clients[0].execute("CREATE SEQUENCE steps")
         total = 0
         for client in clients:
-            [(number,)] = (await client.execute("SELECT nextval('steps')")).rows
+            [(number,)] = await client.execute("SELECT nextval('steps')")
             await client.execute(f"SET app.step = '{number}'")
             total += 5 * number
         async with trio.open_nursery() as nursery:
             for client in clients:
                 nursery.start_soon(work, client)
-        assert (await clients[0].execute("SELECT n FROM tally")).rows == [(total,)]
+        assert await clients[0].execute("SELECT n FROM tally") == [(total,)]
