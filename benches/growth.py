@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import tempfile
+from itertools import product
 from pathlib import Path
 from random import randrange
 
@@ -14,7 +15,7 @@ import mynode.trio
 from mynode.client.client import Client
 from mynode.testing.cluster import real_cluster
 
-CLIENTS, EACH, LOADED_AT_ONCE = 16, 200, 50_000
+RUNS, LOADED_AT_ONCE = 1_600, 50_000
 STATEMENTS = {
     "read": "SELECT value FROM t WHERE id = ?",
     "update": "UPDATE t SET value = reverse(value) WHERE id = ?",
@@ -28,18 +29,18 @@ async def load(client: Client, rows: int) -> None:
         await client.execute(sql, (first, min(first + LOADED_AT_ONCE, rows) - 1), timeout=300)
 
 
-async def cost_us(client: Client, process: int, sql: str, rows: int) -> float:
+async def cost_us(client: Client, process: int, sql: str, rows: int, clients: int) -> float:
     """The node's processor time for one statement on a random row."""
 
     async def work() -> None:
-        for _ in range(EACH):
+        for _ in range(RUNS // clients):
             await client.execute(sql, (randrange(rows),))
 
     before_s = processor_s(Path(f"/proc/{process}"))
     async with trio.open_nursery() as nursery:
-        for _ in range(CLIENTS):
+        for _ in range(clients):
             nursery.start_soon(work)
-    return 1e6 * (processor_s(Path(f"/proc/{process}")) - before_s) / (CLIENTS * EACH)
+    return 1e6 * (processor_s(Path(f"/proc/{process}")) - before_s) / RUNS
 
 
 async def main(rows: int) -> None:
@@ -52,10 +53,12 @@ async def main(rows: int) -> None:
         ):
             await load(to_small, 1_000)
             await load(to_large, rows)
-            for name, sql in 4 * list(STATEMENTS.items()):
-                few = await cost_us(to_small, small.process_id(1), sql, 1_000)
-                many = await cost_us(to_large, large.process_id(1), sql, rows)
-                sys.stdout.write(f"{name}: {few:.0f} µs with 1,000 rows, {many:.0f} with {rows:,}: {many / few:.2f}\n")
+            for (name, sql), clients, _ in product(STATEMENTS.items(), (1, 16), range(3)):
+                few = await cost_us(to_small, small.process_id(1), sql, 1_000, clients)
+                many = await cost_us(to_large, large.process_id(1), sql, rows, clients)
+                sys.stdout.write(
+                    f"{name}, {clients} clients: {few:.0f} µs, with {rows:,} rows {many:.0f}: {many / few:.2f}\n"
+                )
 
 
 if __name__ == "__main__":

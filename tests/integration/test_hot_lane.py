@@ -184,6 +184,7 @@ async def test_contended_statements_see_their_own_sessions(step: str, autojump_c
         total = 0
         for client in clients:
             [(number,)] = await client.execute("SELECT nextval('steps')")
+            assert isinstance(number, int)
             await client.execute(f"SET app.step = '{number}'")
             total += 5 * number
         async with trio.open_nursery() as nursery:

@@ -11,8 +11,8 @@ from trio.testing import MockClock
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.client.phases import UNANSWERED, Fate, Phase
 from mynode.client.session import Session
-from mynode.client.standing import UNANSWERED, Fate, Standing
 from mynode.client.statement_kind import StatementKind
 from mynode.session.api import TransactionStatus
 from mynode.testing.in_process import LATENCY_S, InProcessCluster
@@ -25,33 +25,31 @@ STATEMENTS = {
 }
 
 
-async def bring_to(session: Session, standing: Standing) -> None:
+async def bring_to(session: Session, phase: Phase) -> None:
     """Row 1 is in the transaction, if there is one."""
-    if standing is Standing.IDLE:
+    if phase is Phase.IDLE:
         return
     await session.begin()
     await session.execute("INSERT INTO t VALUES (1)")
-    if standing is Standing.FAILED:
+    if phase is Phase.FAILED:
         with pytest.raises(MyNodeError):
             await session.execute("SELECT 1 / 0")
-    if standing is Standing.LOST:
+    if phase is Phase.LOST:
         with trio.move_on_after(LATENCY_S):
             await session.execute("SELECT 1")
 
 
 @pytest.mark.parametrize("gives_up", [False, True], ids=["deadline", "given up"])
-@pytest.mark.parametrize(("standing", "kind"), UNANSWERED)
-async def test_the_table_is_true(
-    standing: Standing, kind: StatementKind, gives_up: bool, autojump_clock: MockClock
-) -> None:
-    next_standing, fate = UNANSWERED[standing, kind]
+@pytest.mark.parametrize(("phase", "kind"), UNANSWERED)
+async def test_the_table_is_true(phase: Phase, kind: StatementKind, gives_up: bool, autojump_clock: MockClock) -> None:
+    next_phase, fate = UNANSWERED[phase, kind]
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(1, seed=1, nursery=nursery)
         await cluster.start_all()
         async with open_client(cluster.transports(), ClientOptions(), random=Random(1)) as client:
             await client.execute("CREATE TABLE t (id INTEGER)")
             async with client.session() as session:
-                await bring_to(session, standing)
+                await bring_to(session, phase)
                 cluster.muted.add(1)
                 said: object = "gave up"
                 with trio.move_on_after(0.1 if gives_up else float("inf")):
@@ -60,7 +58,7 @@ async def test_the_table_is_true(
                     except MyNodeError as error:
                         said = error
                 cluster.muted.clear()
-                is_over = next_standing is Standing.IDLE
+                is_over = next_phase is Phase.IDLE
                 assert session.transaction_status is (TransactionStatus.IDLE if is_over else TransactionStatus.FAILED)
                 if not is_over:
                     await session.rollback()

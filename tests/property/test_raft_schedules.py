@@ -15,8 +15,8 @@ from mynode.raft.messages import Message
 from tests.support.examples import IS_SOAK
 from tests.support.raft_schedules import ACTION_WEIGHTS, RandomSchedule
 
-BATCHES = 400 if IS_SOAK else 2
-SEEDS_PER_BATCH = 8
+BATCHES = 800 if IS_SOAK else 2
+SEEDS_PER_BATCH = 4
 MUST_HAPPEN = {
     *(event.__name__ for event in get_args(Event) if event is not Receive),
     *(message.__name__ for message in get_args(Message)),

@@ -10,7 +10,7 @@ of it is proposed to the cluster before COMMIT. Therefore:
   number that writes nothing and means "rolled back" (`mynode.session.explicit`). If several entries have the same
   number, the first in the log wins, so the answer is final. A COMMIT that was never sent is certainly rolled back.
 
-`mynode.client.standing` has the whole state machine, as a table.
+`mynode.client.phases` has the whole state machine, as a table.
 
 The session's settings and prepared statements live on its node. The client keeps a copy as opaque bytes and sends it
 with the first statement to another node, over another link, or after a missing answer, so the session continues
@@ -41,19 +41,19 @@ from mynode.base.sql_errors import InFailedTransactionError, SerializationFailur
 from mynode.client.link import Link
 from mynode.client.nodes import Node, NodeSet
 from mynode.client.parameters import Call, checked
+from mynode.client.phases import ANSWERED, UNANSWERED, Fate, Phase
 from mynode.client.repetition import Repetition
 from mynode.client.result import Result
 from mynode.client.rows import RowStream
-from mynode.client.standing import ANSWERED, UNANSWERED, Fate, Standing
 from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement
 from mynode.client.statement_kind import kind_of
 from mynode.session.api import TransactionStatus
 
 _STATUS: Final = {
-    Standing.IDLE: TransactionStatus.IDLE,
-    Standing.OPEN: TransactionStatus.OPEN,
-    Standing.FAILED: TransactionStatus.FAILED,
-    Standing.LOST: TransactionStatus.FAILED,
+    Phase.IDLE: TransactionStatus.IDLE,
+    Phase.OPEN: TransactionStatus.OPEN,
+    Phase.FAILED: TransactionStatus.FAILED,
+    Phase.LOST: TransactionStatus.FAILED,
 }
 
 
@@ -70,7 +70,7 @@ class Session:
     Invariants:
     - Every statement gets a new sequence number, even if it fails.
     - The session's state changes only together with what the caller learns: by an answer that the caller gets or, if
-      there is no answer, as the table in `standing` says.
+      there is no answer, as the table in `phases` says.
     - While a node has an open transaction, `_node` and `_link` refer to that node, and `_transaction` is the sequence
       number of the statement that began it. Otherwise they are None, None and 0.
     """
@@ -84,7 +84,7 @@ class Session:
         self._random = random
         self._newest: Statement | None = None
         self._is_busy = False
-        self._standing = Standing.IDLE
+        self._phase = Phase.IDLE
         self._transaction = 0
         self._node: Node | None = None
         self._link: Link | None = None
@@ -100,7 +100,7 @@ class Session:
     @property
     def transaction_status(self) -> TransactionStatus:
         """Whether a transaction is open. A lost one counts as FAILED until the caller ends it."""
-        return _STATUS[self._standing]
+        return _STATUS[self._phase]
 
     @property
     def has_state(self) -> bool:
@@ -117,7 +117,7 @@ class Session:
 
     def close(self) -> None:
         """End the session, with its transaction, on every node that knows it. Does not wait."""
-        self._let_go(Standing.IDLE, None)
+        self._let_go(Phase.IDLE, None)
         self._state = self._first_state
         self._timeout_ms = self._timeout_outside_ms = None
         for index in self._placement.used:
@@ -166,8 +166,8 @@ class Session:
     async def execute_within(self, limit: Limit, call: Call) -> Result:
         """Like `execute_call`, with a limit that may have begun earlier."""
         sql = call.sql
-        if self._standing is Standing.LOST:
-            self._standing, fate = UNANSWERED[self._standing, kind_of(sql)]
+        if self._phase is Phase.LOST:
+            self._phase, fate = UNANSWERED[self._phase, kind_of(sql)]
             return self._told(fate, _lost())
         statement = self._statement(limit, call)
         self._is_busy = True
@@ -225,38 +225,38 @@ class Session:
         """Roll back an open transaction without waiting, by closing the session on its node. This object stays
         usable.
         """
-        if self._standing is not Standing.IDLE:
-            self._let_go(Standing.IDLE, self._node)
+        if self._phase is not Phase.IDLE:
+            self._let_go(Phase.IDLE, self._node)
 
-    # --- the state machine, see `standing` ----------------------------------------------------------------------------
+    # --- the state machine, see `phases` ----------------------------------------------------------------------------
 
     def _follow(self, statement: Statement, sql: str) -> None:
         """Take the new state from the answer or, if there is none, from the table."""
         reply = statement.reply
         if reply is None:
-            standing, fate = UNANSWERED[self._standing, kind_of(sql)]
-            self._let_go(standing, self._node or (None if fate is Fate.AS_SENT else statement.node))
+            phase, fate = UNANSWERED[self._phase, kind_of(sql)]
+            self._let_go(phase, self._node or (None if fate is Fate.AS_SENT else statement.node))
         elif reply.transaction is not None:  # else the statement never reached the session
-            was_idle, self._standing = self._standing is Standing.IDLE, ANSWERED[reply.transaction]
+            was_idle, self._phase = self._phase is Phase.IDLE, ANSWERED[reply.transaction]
             self._state_link = statement.link
             self._timeout_ms = reply.timeout_ms
             if reply.state is not None:
                 self._state = reply.state
-            if self._standing is Standing.IDLE:
+            if self._phase is Phase.IDLE:
                 self._timeout_outside_ms = reply.timeout_ms
-            if was_idle and self._standing is not Standing.IDLE:
+            if was_idle and self._phase is not Phase.IDLE:
                 self._node, self._link, self._transaction = statement.node, statement.link, statement.sequence
-            elif self._standing is Standing.IDLE and not was_idle:
+            elif self._phase is Phase.IDLE and not was_idle:
                 self._node, self._link, self._transaction = None, None, 0
 
     @trio.lowlevel.enable_ki_protection
-    def _let_go(self, standing: Standing, node: Node | None) -> None:
-        """Enter the state `standing` without an answer. Close the session on `node`, which may still have its
+    def _let_go(self, phase: Phase, node: Node | None) -> None:
+        """Enter the state `phases` without an answer. Close the session on `node`, which may still have its
         transaction.
         """
         if node is not None:
             self._nodes.close_session(node.index, self.id)
-        self._standing = standing
+        self._phase = phase
         self._node, self._link, self._transaction = None, None, 0
         self._state_link = None
         self._timeout_ms = self._timeout_outside_ms
@@ -272,7 +272,7 @@ class Session:
             self._node.suspect()  # The next transaction should begin elsewhere.
         if statement.reply is not None and not is_unknown:
             raise error
-        _, fate = UNANSWERED[self._standing, kind_of(sql)]
+        _, fate = UNANSWERED[self._phase, kind_of(sql)]
         if fate is not Fate.TO_BE_ASKED or self._node is None:
             return self._told(fate, error)
         if not statement.is_sent:

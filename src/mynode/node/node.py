@@ -116,6 +116,7 @@ from mynode.session.lane_api import LaneMessage, LaneRequest, LaneResponse
 from mynode.session.session import Session
 from mynode.session.standing import Standings
 from mynode.sql.engine import SqlEngine
+from mynode.storage.data_directory import ever_uses_leases
 from mynode.storage.pages.format import LogPoint
 
 log = structlog.get_logger(__name__)
@@ -324,7 +325,7 @@ class Node:
             heartbeat_ticks=timing.heartbeat_ticks,
             election_ticks=timing.election_ticks,
             first_election_ticks=timing.heartbeat_ticks + 1,
-            promise_ms=timing.promise_ms,
+            promise_ms=timing.promise_ms if ever_uses_leases(files.disk, uses_them_now=timing.lease_reads) else 0,
             lease_reads=timing.lease_reads,
         )
         tail = raft_log.tail(LOG_TAIL_BYTES)

@@ -26,7 +26,7 @@ class RaftConfig:
     incarnation: Incarnation = ""
     election_ticks: int = limits.ELECTION_TICKS
     first_election_ticks: int | None = None
-    """Replaces `election_ticks` before the first term, when there is no leader to wait for."""
+    """Replaces `election_ticks` before the first term, and just after a restart unless `promise_ms` is set."""
     heartbeat_ticks: int = limits.HEARTBEAT_TICKS
     max_append_bytes: int = limits.MAX_APPEND_BYTES
     max_append_entries: int = limits.MAX_APPEND_ENTRIES

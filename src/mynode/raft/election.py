@@ -34,6 +34,8 @@ class Election:
         self._deadline = 0
         # A restarted node has forgotten its promises (see `lease`), so it acts as if it had just heard a leader.
         self._leader_heard_at = 0 if state.config.promise_ms else -state.config.election_ticks
+        self._may_hurry = not state.config.promise_ms
+        """Until it hears a leader, a node that has just started campaigns early: perhaps all nodes have restarted."""
         self._own_vote_persist: int | None = None
         self.restart_timer()
 
@@ -45,7 +47,8 @@ class Election:
         Another node can lead if it is a voter in the newest committed configuration or in an uncommitted one.
         """
         state = self._state
-        shortest = (state.term == 0 and state.config.first_election_ticks) or state.config.election_ticks
+        is_starting = state.term == 0 or (self._may_hurry and state.now < state.config.election_ticks)
+        shortest = (is_starting and state.config.first_election_ticks) or state.config.election_ticks
         is_alone = all(list(each.voters) == [state.node_id] for each in state.memberships.counting(state.commit))
         self._timeout = 1 if is_alone else state.random.randrange(shortest, 2 * shortest)
         self._deadline = state.now + self._timeout
@@ -56,6 +59,7 @@ class Election:
         Random timeouts would often all be long, or split the vote. They still decide if the first campaigns fail.
         """
         state, config = self._state, self._state.config
+        self._may_hurry = False
         in_turn = sorted(state.membership.voters, key=lambda voter: (voter <= leader, voter))
         if state.node_id in in_turn:
             wait = 1 + in_turn.index(state.node_id) * config.heartbeat_ticks

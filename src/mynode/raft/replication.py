@@ -75,8 +75,10 @@ class Leadership:
         Of several ticks in one step, only the last one sends heartbeats.
         """
         state = self._state
+        is_busy = any(progress.sends > state.config.unhurried_sends for progress in self.progress.values())
         for progress in self.progress.values():
-            progress.sends = 0
+            # While the leader stays busy, a follower that is not needed gets one message for each tick.
+            progress.sends = min(progress.sends, state.config.unhurried_sends - 1) if is_busy else 0
         if self._transfer_to is not None and state.now >= self._transfer_until:
             self._give_up_transfer(TransferRefusal.GIVEN_UP)
         if state.now >= self._next_heartbeat and is_last:

@@ -4,6 +4,7 @@
 |---|---|
 | `identity` | six lines of text, see `_encode`; written once and atomically |
 | `lock` | nothing; the process that uses the directory has locked this file (flock) |
+| `leases` | nothing; it exists if the node has ever run with `lease_reads` |
 | `raft-*.log` | the raft log, see `storage/raft_log/format.py` |
 | `tree.pages` | the tree, see `storage/pages/format.py` |
 
@@ -40,6 +41,7 @@ UNFINISHED: Final = "unfinished"
 """The folder in which a restore prepares data directories, until all are complete."""
 IDENTITY_FILE: Final = "identity"
 LOCK_FILE: Final = "lock"
+_LEASES_FILE: Final = "leases"
 _NEW_IDENTITY_FILE: Final = "identity.new"
 _FIRST_LINE: Final = "MyNode data directory"
 
@@ -101,6 +103,16 @@ class DataDirectory:
     def close(self) -> None:
         """Release the lock, so that another process can use the directory. Closing twice is harmless."""
         self._lock.close()
+
+
+def ever_uses_leases(disk: Disk, *, uses_them_now: bool) -> bool:
+    """Whether the node uses leases, or did in an earlier run. If not, it has no promise to keep after a restart."""
+    is_noted = _LEASES_FILE in disk.list()
+    if uses_them_now:
+        if not is_noted:
+            disk.create(_LEASES_FILE).close()
+        disk.sync_directory()
+    return is_noted or uses_them_now
 
 
 def _make_and_lock(path: Path) -> RealFile:

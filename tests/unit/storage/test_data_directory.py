@@ -13,7 +13,7 @@ import pytest
 from mynode.base.disk_memory import MemoryDisk
 from mynode.base.disk_real import RealDisk
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
-from mynode.storage.data_directory import IDENTITY_FILE, DataDirectory, Identity, claim, read_identity
+from mynode.storage.data_directory import IDENTITY_FILE, DataDirectory, Identity, claim, ever_uses_leases, read_identity
 from mynode.storage.raft_log import RaftLog
 from mynode.storage.raft_log import format as raft_log_format
 from mynode.storage.raft_log.format import FORMAT_VERSION
@@ -181,3 +181,8 @@ def test_other_files_may_stand_beside(tmp_path: Path) -> None:
     (tmp_path / "notes.txt").write_text("mine")
     DataDirectory.open(tmp_path, 3, "cluster-a").close()
     assert whose(read_identity(RealDisk(tmp_path))) == NODE_3
+
+
+def test_a_node_remembers_that_it_has_used_leases(tmp_path: Path) -> None:
+    runs = [ever_uses_leases(RealDisk(tmp_path), uses_them_now=now) for now in (False, False, True, False)]
+    assert runs == [False, False, True, True]

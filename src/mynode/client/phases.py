@@ -37,7 +37,7 @@ from mynode.client.statement_kind import StatementKind
 from mynode.session.api import TransactionStatus
 
 
-class Standing(Enum):
+class Phase(Enum):
     """The session's state: what it knows about its transaction."""
 
     IDLE = auto()
@@ -64,28 +64,28 @@ class Fate(Enum):
     """The caller wanted to end the transaction without effect, and it has ended."""
 
 
-UNANSWERED: Final[Mapping[tuple[Standing, StatementKind], tuple[Standing, Fate]]] = {
-    (Standing.IDLE, StatementKind.COMMIT): (Standing.IDLE, Fate.NOT_EXECUTED),
-    (Standing.IDLE, StatementKind.ROLLBACK): (Standing.IDLE, Fate.NOT_EXECUTED),
-    (Standing.IDLE, StatementKind.SESSION): (Standing.IDLE, Fate.NOT_EXECUTED),
-    (Standing.IDLE, StatementKind.DATA): (Standing.IDLE, Fate.AS_SENT),
-    (Standing.OPEN, StatementKind.COMMIT): (Standing.IDLE, Fate.TO_BE_ASKED),
-    (Standing.OPEN, StatementKind.ROLLBACK): (Standing.IDLE, Fate.DONE),
-    (Standing.OPEN, StatementKind.SESSION): (Standing.LOST, Fate.ROLLED_BACK),
-    (Standing.OPEN, StatementKind.DATA): (Standing.LOST, Fate.ROLLED_BACK),
-    (Standing.FAILED, StatementKind.COMMIT): (Standing.IDLE, Fate.DONE),
-    (Standing.FAILED, StatementKind.ROLLBACK): (Standing.IDLE, Fate.DONE),
-    (Standing.FAILED, StatementKind.SESSION): (Standing.LOST, Fate.ROLLED_BACK),
-    (Standing.FAILED, StatementKind.DATA): (Standing.LOST, Fate.ROLLED_BACK),
-    (Standing.LOST, StatementKind.COMMIT): (Standing.IDLE, Fate.ROLLED_BACK),
-    (Standing.LOST, StatementKind.ROLLBACK): (Standing.IDLE, Fate.DONE),
-    (Standing.LOST, StatementKind.SESSION): (Standing.LOST, Fate.REFUSED),
-    (Standing.LOST, StatementKind.DATA): (Standing.LOST, Fate.REFUSED),
+UNANSWERED: Final[Mapping[tuple[Phase, StatementKind], tuple[Phase, Fate]]] = {
+    (Phase.IDLE, StatementKind.COMMIT): (Phase.IDLE, Fate.NOT_EXECUTED),
+    (Phase.IDLE, StatementKind.ROLLBACK): (Phase.IDLE, Fate.NOT_EXECUTED),
+    (Phase.IDLE, StatementKind.SESSION): (Phase.IDLE, Fate.NOT_EXECUTED),
+    (Phase.IDLE, StatementKind.DATA): (Phase.IDLE, Fate.AS_SENT),
+    (Phase.OPEN, StatementKind.COMMIT): (Phase.IDLE, Fate.TO_BE_ASKED),
+    (Phase.OPEN, StatementKind.ROLLBACK): (Phase.IDLE, Fate.DONE),
+    (Phase.OPEN, StatementKind.SESSION): (Phase.LOST, Fate.ROLLED_BACK),
+    (Phase.OPEN, StatementKind.DATA): (Phase.LOST, Fate.ROLLED_BACK),
+    (Phase.FAILED, StatementKind.COMMIT): (Phase.IDLE, Fate.DONE),
+    (Phase.FAILED, StatementKind.ROLLBACK): (Phase.IDLE, Fate.DONE),
+    (Phase.FAILED, StatementKind.SESSION): (Phase.LOST, Fate.ROLLED_BACK),
+    (Phase.FAILED, StatementKind.DATA): (Phase.LOST, Fate.ROLLED_BACK),
+    (Phase.LOST, StatementKind.COMMIT): (Phase.IDLE, Fate.ROLLED_BACK),
+    (Phase.LOST, StatementKind.ROLLBACK): (Phase.IDLE, Fate.DONE),
+    (Phase.LOST, StatementKind.SESSION): (Phase.LOST, Fate.REFUSED),
+    (Phase.LOST, StatementKind.DATA): (Phase.LOST, Fate.REFUSED),
 }
 
-ANSWERED: Final[Mapping[TransactionStatus, Standing]] = {
-    TransactionStatus.IDLE: Standing.IDLE,
-    TransactionStatus.OPEN: Standing.OPEN,
-    TransactionStatus.FAILED: Standing.FAILED,
+ANSWERED: Final[Mapping[TransactionStatus, Phase]] = {
+    TransactionStatus.IDLE: Phase.IDLE,
+    TransactionStatus.OPEN: Phase.OPEN,
+    TransactionStatus.FAILED: Phase.FAILED,
 }
 """The state after an answer with this transaction status."""
