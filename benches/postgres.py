@@ -52,6 +52,13 @@ async def read(session: mynode.trio.Session) -> None:
     await session.execute(SELECT, (randint(1, ACCOUNTS),))
 
 
+async def read_together(sessions: list[mynode.trio.Session]) -> None:
+    """Like a pipeline, this sends all queries and then waits for all results."""
+    async with trio.open_nursery() as nursery:
+        for session in sessions:
+            nursery.start_soon(read, session)
+
+
 async def deposit(session: mynode.trio.Session) -> None:
     """Does what the standard transaction of pgbench does."""
     keys, amount = {"accounts": randint(1, ACCOUNTS), "tellers": randint(1, 10), "branches": 1}, randint(-5_000, 5_000)
@@ -111,6 +118,8 @@ async def main(directory: Path) -> None:
         await trio.run_process(["pgbench", "--initialize", "--init-steps=tpg", url], capture_stderr=True)
         await trio.to_thread.run_sync(asyncio.run, pipelines(url))
         async with mynode.trio.connect(str(address)) as client:
+            burst = partial(read_together, [client.session() for _ in range(PIPELINE)])
+            print(f"own client, bursts of {PIPELINE}: {PIPELINE * await rate([burst]):,.0f} reads/s")
             for clients in (1, 16, 64):
                 for script, works in (
                     ("select-only", [partial(read, client.session()) for _ in range(clients)]),
