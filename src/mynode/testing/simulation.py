@@ -141,7 +141,7 @@ class _Simulation:
     def __init__(self, seed: int, say: Say, lease_reads: bool, recorder: Recorder | None) -> None:
         self._seed = seed
         self._lease_reads = lease_reads
-        self._random = Random(seed)
+        self._random = Random(f"simulation {seed}")  # With the seed of the cluster, session ids would collide.
         self._registers = Registers(self._random)
         self._ledger = Ledger()
         self._contradictions: list[str] = []
