@@ -17,19 +17,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from operator import attrgetter
-from typing import Final
 
 import structlog
 import trio
 
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.protocol import Ticket
-from mynode.actors.state_access import StateAccess
+from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.turns import Seat, Turns
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.invariant import without_message
 from mynode.base.limits import (
-    DEFAULT_STATEMENT_TIMEOUT_S,
     LANE_BATCH_READS,
     LANE_STATEMENTS,
     MAX_GROUPS,
@@ -44,8 +42,6 @@ from mynode.session.short import NeedsSessionError
 from mynode.session.steps import WriteResult, encode_result
 
 log = structlog.get_logger(__name__)
-
-_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
 
 
 class GroupsActor:
@@ -112,7 +108,7 @@ class GroupsActor:
         by_session = tuple(sorted(requests, key=attrgetter("session")))
         command = BatchCommand(view.version, transaction.reads, transaction.writes.in_order(), by_session)
         try:
-            outcome = await self._access.propose(command, Reply(), trio.current_time() + _PATIENCE_S)
+            outcome = await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
         except MyNodeError as error:
             for ticket, _ in results:
                 ticket.owner.fail(ticket, error)

@@ -17,7 +17,7 @@ from mynode.actors.health import Health, Trouble
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.protocol import Connection, LaneAsk, RouterMessage, Ticket
 from mynode.actors.session_door import SessionDoor
-from mynode.actors.state_access import StateAccess
+from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.tracer import Tracer
 from mynode.actors.turns import SMALL_BYTES, Seat, Turns
 from mynode.base.errors import (
@@ -33,7 +33,6 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import ProposalId
 from mynode.base.invariant import without_message
 from mynode.base.limits import (
-    DEFAULT_STATEMENT_TIMEOUT_S,
     IDLE_IN_TRANSACTION_TIMEOUT_S,
     LANE_PATIENCE_MS,
     PRECEDENCE_PATIENCE_MS,
@@ -76,8 +75,6 @@ _WAITS: Final[Mapping[type, str]] = {
     Emit: "client_ms",
 }
 """Labels for what a slow statement waited for, in the log. Any other wait is for other statements."""
-OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
-"""A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
 
 
 class Timeouts(Frozen):
@@ -306,8 +303,7 @@ class SqlSessionActor:
         if reply is not None:
             self._connection.post(reply)
             self._ended_short(reply, trio.current_time() - self._started)
-            if not (reply.completion and reply.completion.tag.startswith("SELECT")):
-                self._give_back()
+            self._give_back()
         return reply is not None
 
     def _ended_short(self, reply: StatementReply, seconds: float) -> None:
@@ -317,7 +313,7 @@ class SqlSessionActor:
         if seconds >= self._timeouts.logged_s:
             self._waits.clear()
             self._log_slow(seconds)
-        if self._draining and self._is_drained:
+        if self._is_drained:
             self._refuse_waiting()
 
     async def _execute(self, request: StatementRequest) -> None:

@@ -26,6 +26,7 @@ from mynode.actors.protocol import (
 )
 from mynode.base.errors import NodeBusyError, OperationRefusedError
 from mynode.base.ids import LogIndex, ProposalId, Version
+from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
 from mynode.base.versions import PARTS_FORMAT
 from mynode.machine.commands import Command, PartCommand, encode_command
@@ -35,6 +36,8 @@ from mynode.mvcc.view import ReadView
 from mynode.session.claims_api import ClaimRequest, ClaimResponse
 from mynode.session.effects import HeadStart
 
+OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
+"""A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
 CLAIM_REPEATED_S: Final = 1.0
 """An unanswered claim is sent again after this time."""
 HURRY_INTERVAL_S: Final = 0.25

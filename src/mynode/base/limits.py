@@ -90,7 +90,7 @@ INDEX_CHUNK_ROWS: Final = 4_000
 INDEX_RUN_BYTES: Final = 48 * MIB
 """Rows per batch if their entries are sorted first, and the memory for that; see `relation.sorted_run`."""
 
-# --- the hot lane ---------------------------------------------------------------------------------------------------
+# --- groups and the hot lane ----------------------------------------------------------------------------------------
 SHORT_STATEMENT_CHARS: Final = 4 * KIB
 SHORT_RESULT_BYTES: Final = 8 * KIB
 """A statement with a longer text or a larger result does not take the shortcut (`session.short`)."""

@@ -237,10 +237,9 @@ class Portals:
                     self._exchange.replies += row
                     sent += 1
             if reply.completion is not None:
-                is_portion = reply.completion.tag.startswith("PORTAL")
-                portal.is_open = is_portion and 0 < max_rows == sent
+                portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
                 if not portal.is_open:
-                    portal.completion = _without_portal(reply.completion) if is_portion else reply.completion
+                    portal.completion = _without_portal(reply.completion)
                 return sent
             if max_rows and sent == max_rows and not self._session.is_in_transaction:
                 await self._session.pass_over()

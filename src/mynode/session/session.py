@@ -30,7 +30,6 @@ from mynode.session.locking import Locking, has_read_first, locks
 from mynode.session.runner import Runner, as_of
 from mynode.session.short import Shortcut
 from mynode.session.standing import Standings
-from mynode.session.state import EMPTY_STATE
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult
@@ -39,7 +38,6 @@ from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
-_IDLE: Final = TransactionStatus.IDLE
 _OPEN: Final = TransactionStatus.OPEN
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
@@ -173,8 +171,7 @@ class Session:
         """Count the statement that `execute` has begun. `sqlstate` is its error code, if it failed."""
         activity = self.standing.activity
         activity.is_running = False
-        statistics = self._standings.statistics
-        statistics.add(statistics.counts_of(activity.sql), seconds, rows, sqlstate)
+        self._standings.statistics.add(activity.sql, seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
@@ -296,8 +293,8 @@ class Session:
             return None
         if request.state is not None or request.declared is not None or standing.is_tracing:
             return None
-        counts = self._standings.statistics.known(request.sql)
-        if counts is None or counts.kind == "other" or len(request.sql) > SHORT_STATEMENT_CHARS:
+        counts = self._standings.statistics.known(request.sql) if len(request.sql) <= SHORT_STATEMENT_CHARS else None
+        if counts is None or counts.kind == "other":
             return None
         if counts.detours:
             counts.detours -= 1
@@ -340,19 +337,7 @@ class Session:
 
     def short_reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
         """The reply to a statement that has taken the shortcut."""
-        standing = self.standing
-        is_plain = standing.state is EMPTY_STATE
-        return StatementReply(
-            request.session_id,
-            request.sequence,
-            version,
-            columns=result.columns or None,
-            rows=result.rows,
-            completion=result.completion,
-            transaction=_IDLE if standing.block is None else _OPEN,
-            timeout_ms=None if is_plain else standing.timeout_ms,
-            reported=None if is_plain else standing.reported,
-        )
+        return self._runner.done(request, result, version).reply
 
     def short_failure(self, request: StatementRequest, error: MyNodeError) -> StatementReply:
         """The reply if its group got no view or no outcome."""

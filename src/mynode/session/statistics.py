@@ -12,7 +12,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.measures import KINDS, Measures
 from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.similar import shape_of, without_literals
@@ -75,14 +74,15 @@ class Statistics:
         return found
 
     def known(self, sql: str) -> StatementCounts | None:
-        """Like `counts_of`, but quick for any text: None if no similar statement has run."""
+        """Like `counts_of`, but None if no similar statement has run."""
         found = self._known.get(sql)
-        if found is None and len(sql) <= SHORT_STATEMENT_CHARS and (shape := shape_of(sql)) is not None:
+        if found is None and (shape := shape_of(sql)) is not None:
             return self._known.get(shape.key)
         return found
 
-    def add(self, counts: StatementCounts, seconds: float, rows: int, sqlstate: str | None) -> None:
+    def add(self, sql: str, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
+        counts = self.counts_of(sql)
         counts.calls += 1
         counts.rows += rows
         counts.total_s += seconds
