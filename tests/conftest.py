@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import gc
+import random
 import signal
 from collections.abc import Iterator
 
 import pytest
 import structlog
 from hypothesis import HealthCheck, settings
+from trio._core import _run as trio_run
 
 from tests.support.examples import IS_SOAK
 
@@ -40,6 +42,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="write what the golden scripts print now into their files")
+    parser.addoption("--schedule", default="0", help="the seed of the order in which Trio runs tasks")
 
 
 @pytest.fixture
@@ -53,3 +56,12 @@ def _own_logging() -> Iterator[None]:
     """No test inherits the log level that another one has chosen."""
     yield
     structlog.reset_defaults()
+
+
+@pytest.fixture(autouse=True)
+def _repeatable_schedule(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Trio shuffles the tasks that can run. With a seed, a failure in virtual time can be repeated."""
+    seed = f"{request.config.getoption('--schedule')} {request.node.name}"
+    monkeypatch.setattr(trio_run, "_ALLOW_DETERMINISTIC_SCHEDULING", True)
+    trio_run._r.seed(seed)
+    random.seed(seed)

@@ -117,25 +117,20 @@ async def test_a_cancel_while_the_outcome_is_on_its_way_ends_a_conflicting_state
             request = StatementRequest(client.session_id, client.sequence, sql, (), 5000, False, 0)
             client.connection.submit([request])
 
-        for row in range(20):  # Trio shuffles which of the two proposes first: until it is the other one
-            await first.execute("INSERT INTO c VALUES (?, 0)", row)
-            may_apply = trio.Event()
-            monkeypatch.setattr(inbox, "drain", slow_drain)
-            await node.status()  # It wakes state_machine, which drains slowly from now on.
-            update(first, f"UPDATE c SET n = 100 WHERE id = {row}")
-            update(second, f"UPDATE c SET n = n + 1 WHERE id = {row}")
-            await trio.sleep(0.05)
-            second.connection.submit([CancelRequest(second.session_id, second.sequence)])
-            await trio.sleep(0.05)
-            may_apply.set()
-            monkeypatch.setattr(inbox, "drain", drain)
-            (reply,) = await second.connection.replies()
-            (_,) = await first.connection.replies()
-            if reply.completion is None:
-                break
+        await first.execute("INSERT INTO c VALUES (1, 0)")
+        monkeypatch.setattr(inbox, "drain", slow_drain)
+        await node.status()  # It wakes state_machine, which drains slowly from now on.
+        update(first, "UPDATE c SET n = 100 WHERE id = 1")
+        await trio.sleep(0.05)
+        update(second, "UPDATE c SET n = n + 1 WHERE id = 1")
+        await trio.sleep(0.05)
+        second.connection.submit([CancelRequest(second.session_id, second.sequence)])
+        await trio.sleep(0.05)
+        may_apply.set()
+        (reply,) = await second.connection.replies()
         assert reply.error is not None
         assert reply.error.sqlstate == "57014"
-        assert await SqlClient(node).execute("SELECT n FROM c WHERE id = ?", row) == [(100,)]
+        assert await SqlClient(node).execute("SELECT n FROM c") == [(100,)]
         nursery.cancel_scope.cancel()
 
 
