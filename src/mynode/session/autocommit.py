@@ -95,7 +95,7 @@ class Autocommit:
         if not floor and not request.is_retry:
             # The client's very first statement: it knows no version yet, and this view contains no attempt at it.
             floor = view.version
-        write = Write(request, parsed, floor, is_retry=request.is_retry)
+        write = Write(request, parsed, floor, self._runner.standing.last_numbers, is_retry=request.is_retry)
         try:
             outcome = yield from self._settle(write, view)
         except MyNodeError as error:
@@ -112,6 +112,8 @@ class Autocommit:
             forgotten = SessionForgottenError("the session was idle for so long that the cluster has forgotten it")
             yield self._runner.error(request, forgotten, retryable=True, version=newest.version)
             return
+        if isinstance(outcome, Committed) and outcome.replayed:
+            self._runner.standing.last_numbers.clear()  # A stored outcome does not say which numbers it took.
         yield self._runner.final(request, outcome)
 
     def _settle(self, write: Write, view: ReadView) -> Steps[Done | Committed | Refused]:
@@ -160,9 +162,10 @@ class Autocommit:
         match (yield from run_in_lane(request)):
             case LaneSettled(outcome, had_company, numbers):
                 self._contention.was_in_lane(text, had_company=had_company)
+                last = self._runner.standing.last_numbers = write.numbers.copy()
                 for sequence, number in zip(numbers[::2], numbers[1::2], strict=True):
-                    self._runner.standing.last_numbers.pop(sequence, None)
-                    self._runner.standing.last_numbers[sequence] = number
+                    last.pop(sequence, None)
+                    last[sequence] = number
                 return outcome
             case LaneRefusal.UNFIT:
                 self._contention.refused(text)
@@ -191,6 +194,7 @@ class Autocommit:
             if stored is not None:
                 return stored
             transaction = self._runner.transaction(view)
+            self._runner.standing.last_numbers = write.numbers.copy()
             answer: WriteResult | SqlError
             try:
                 answer = self._runner.collect(request, write.parsed, transaction, self._runner.now())

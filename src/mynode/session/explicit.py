@@ -60,11 +60,12 @@ class ExplicitTransactions:
             yield from self._runner.stream(request, parsed, transaction, block.now)
             return
         while True:
-            savepoint = transaction.writes.savepoint()
+            savepoint, numbers = transaction.writes.savepoint(), self._standing.last_numbers.copy()
             try:
                 return (yield from self._runner.stream(request, parsed, transaction, block.now))
             except NumbersNeeded as needed:
                 transaction.writes.rollback_to(savepoint)
+                self._standing.last_numbers = numbers
                 yield from self._runner.draw_numbers(needed)
             finally:
                 transaction.writes.release(savepoint)

@@ -68,6 +68,7 @@ class Write:
         request: as the client sent it.
         parsed: its statement.
         floor: a version from before the first attempt at the statement.
+        numbers: the session's `last_numbers` before the statement. Every attempt starts with them.
         is_retry: whether an earlier attempt may have an unknown outcome.
         is_unsure: whether this request itself has made such an attempt.
         areas: what the attempts that ended in a conflict have read.
@@ -76,6 +77,7 @@ class Write:
     request: StatementRequest
     parsed: ParsedStatement
     floor: Version
+    numbers: dict[int, int]
     is_retry: bool
     is_unsure: bool = False
     areas: Areas = frozenset()

@@ -396,3 +396,53 @@ def test_a_first_statement_that_the_lane_may_have_executed_is_never_called_forgo
     """`SessionForgottenError` invites the client to send it again as new."""
     database = Database(Machine(memory_engine(), max_outcomes=2))
     assert isinstance(unknown_after(database, database.session()), OutcomeUnknownError)
+
+
+def test_a_batch_that_reaches_its_node_in_a_snapshot_is_not_reported_as_refused(
+    database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The node proposes the entry again and sees only the copy's conflict. There is no further try that could tell."""
+    apply = database.apply
+
+    def apply_twice(command: Command) -> Outcome:
+        apply(command)
+        return apply(command)
+
+    monkeypatch.setattr(database, "apply", apply_twice)
+    monkeypatch.setattr(lane, "LANE_TRIES", 1)
+    answers = run(database, (database.session(), ADD, 1), (database.session(), ADD, 1))
+    assert list(map(result, answers)) == [UPDATED] * 2
+    assert values(database)[0] == (1, 12)
+
+
+@pytest.fixture
+def numbered(database: Database) -> LocalSession:
+    """A session in which `currval('s')` is 1."""
+    session = database.session()
+    session.execute("CREATE SEQUENCE s")
+    session.execute("SELECT nextval('s')")
+    return session
+
+
+def test_an_attempt_that_lost_does_not_change_currval(database: Database, numbered: LocalSession) -> None:
+    lose_once(database, numbered)
+    assert numbered.answer("UPDATE t SET value = nextval('s') WHERE value = 10").tag == "UPDATE 0"
+    assert numbered.execute("SELECT currval('s')") == [(1,)]
+    lose_once(database, numbered)
+    sql = "UPDATE t SET value = currval('s') + 0 * nextval('s') WHERE id = 1 RETURNING value"
+    assert numbered.execute(sql) == [(1,)]
+
+
+@pytest.mark.parametrize("first", ["SELECT 1", "BEGIN"])
+def test_an_attempt_that_ran_out_of_numbers_does_not_change_currval(numbered: LocalSession, first: str) -> None:
+    numbered.execute(first)
+    numbered.execute("INSERT INTO t SELECT 100 + currval('s'), nextval('s') FROM generate_series(1, 40)")
+    assert numbered.execute("SELECT id FROM t WHERE value = 2") == [(101,)]
+
+
+def test_currval_fails_if_the_answer_with_the_number_was_lost(database: Database, numbered: LocalSession) -> None:
+    sql = "UPDATE t SET value = nextval('s') WHERE id = 1"
+    database.run_lane([numbered.request(sql)])
+    numbered.execute(sql, is_retry=True)
+    with pytest.raises(MyNodeError, match="not yet defined"):
+        numbered.execute("SELECT currval('s')")
