@@ -1,13 +1,15 @@
-"""How soon `mynode cluster` answers, and what its idle nodes use: `python benches/idle.py`. For Linux."""
+"""How soon five nodes answer, and what they use when idle after some work: `python benches/idle.py`. For Linux."""
 
 from __future__ import annotations
 
 import re
-import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from subprocess import DEVNULL, Popen
 
 import trio
 
@@ -16,6 +18,14 @@ from mynode.base.errors import MyNodeError
 from mynode.testing.cluster import free_addresses
 
 IDLE_S = 10
+WORK = (
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT UNIQUE, amount NUMERIC, at TIMESTAMPTZ DEFAULT now())",
+    *(f"INSERT INTO t VALUES ({number}, 'name {number}', {number % 7}.5)" for number in range(100)),
+    "UPDATE t SET amount = amount + 1 WHERE name LIKE '%1'",
+    "SELECT a.amount, count(*) FROM t a JOIN t b USING (id) GROUP BY 1 ORDER BY 1",
+    "SELECT table_name FROM information_schema.tables",
+    "DROP TABLE t",
+)
 
 
 async def first_answer(address: str) -> None:
@@ -32,37 +42,52 @@ def processor_s(process: Path) -> float:
     return sum(int(thread.read_text().split()[0]) for thread in process.glob("task/*/schedstat")) / 1e9
 
 
-def report_idle(launcher: int) -> None:
+async def work(addresses: list[str]) -> None:
+    for address in addresses:
+        async with mynode.trio.connect(address) as client:
+            for sql in WORK:
+                await client.execute(sql)
+
+
+def report_idle(nodes: list[Path]) -> None:
     time.sleep(2)
-    children = [
-        path.parent for path in Path("/proc").glob("[0-9]*/status") if f"PPid:\t{launcher}\n" in path.read_text()
-    ]
-    before = {node: processor_s(node) for node in children}
+    before = {node: processor_s(node) for node in nodes}
     time.sleep(IDLE_S)
     for node, began_s in before.items():
-        resident, share = map(int, re.findall(r"\n[RP]ss: +(\d+)", (node / "smaps_rollup").read_text()))
+        sizes_kib = re.findall(r"\n[RP]ss: +(\d+)", (node / "smaps_rollup").read_text())
+        resident, share = (int(size) * 1024 / 1e6 for size in sizes_kib)
         used = (processor_s(node) - began_s) / IDLE_S
-        sys.stdout.write(f"{used:.2%} of a core, {resident >> 10} MiB resident, {share >> 10} MiB proportional\n")
+        sys.stdout.write(f"{used:.2%} of a core, {resident:.1f} MB resident, {share:.1f} MB proportional\n")
+
+
+@contextmanager
+def running(title: str, commands: list[list[str]], address: str) -> Iterator[list[int]]:
+    began = time.perf_counter()
+    with ExitStack() as stack:
+        pids = []
+        for arguments in commands:
+            process = stack.enter_context(
+                Popen([sys.executable, "-m", "mynode", *arguments], stdout=DEVNULL, stderr=DEVNULL)
+            )
+            stack.callback(process.terminate)
+            pids.append(process.pid)
+        trio.run(first_answer, address)
+        sys.stdout.write(f"{title}: an answer after {time.perf_counter() - began:.1f} s\n")
+        yield pids
 
 
 if __name__ == "__main__":
-    first = free_addresses(1)[0]
+    port = free_addresses(1)[0].port
+    addresses = [f"127.0.0.1:{port + offset}" for offset in range(5)]
     with tempfile.TemporaryDirectory() as directory:
-        for kind in ("first start", "restart"):
-            began = time.perf_counter()
-            command = [
-                sys.executable,
-                "-m",
-                "mynode",
-                "cluster",
-                f"--base-port={first.port}",
-                f"--data-dir={directory}",
-            ]
-            with subprocess.Popen(command, stdout=subprocess.DEVNULL) as cluster:
-                try:
-                    trio.run(first_answer, str(first))
-                    sys.stdout.write(f"{kind}: an answer after {time.perf_counter() - began:.1f} s\n")
-                    if kind == "restart":
-                        report_idle(cluster.pid)
-                finally:
-                    cluster.terminate()
+        cluster = ["cluster", f"--base-port={port}", f"--data-dir={directory}"]
+        with running("mynode cluster, first start", [cluster], addresses[0]):
+            pass
+        with running("mynode cluster, restart", [cluster], addresses[0]) as (launcher,):
+            trio.run(work, addresses)
+            statuses = Path("/proc").glob("[0-9]*/status")
+            report_idle([path.parent for path in statuses if f"PPid:\t{launcher}\n" in path.read_text()])
+        separate = [["node", f"--config={path}"] for path in sorted(Path(directory).rglob("node*.toml"))]
+        with running("five times mynode node", separate, addresses[0]) as pids:
+            trio.run(work, addresses)
+            report_idle([Path(f"/proc/{pid}") for pid in pids])

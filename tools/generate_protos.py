@@ -16,10 +16,12 @@ import sysconfig
 import tempfile
 from pathlib import Path
 
+from google.protobuf.descriptor_pb2 import FileDescriptorSet
+
 ROOT = Path(__file__).resolve().parent.parent
 PROTOS = ROOT / "protos"
 GENERATED = ROOT / "src" / "mynode" / "rpc" / "generated"
-OPTIONS = "client_generation=none,google_protobuf_descriptors"
+OPTIONS = "client_generation=none"
 DOCSTRING = '"""Generated from protos/ by tools/generate_protos.py; do not edit."""\n'
 
 
@@ -28,10 +30,12 @@ def generate(target: Path) -> None:
     # protoc looks for its plugin on the PATH; ours is beside the interpreter, perhaps of a venv that is not activated.
     environment = os.environ | {"PATH": f"{sysconfig.get_path('scripts')}{os.pathsep}{os.environ.get('PATH', '')}"}
     sources = sorted(str(path.relative_to(PROTOS)) for path in PROTOS.rglob("*.proto"))
+    descriptors = target / "descriptors.py"
     subprocess.run(
         [
             *(sys.executable, "-m", "grpc_tools.protoc", f"-I{PROTOS}"),
             *(f"--python_betterproto2_out={target}", f"--python_betterproto2_opt={OPTIONS}"),
+            *(f"--descriptor_set_out={descriptors}", "--include_imports"),
             *sources,
         ],
         env=environment,
@@ -39,6 +43,10 @@ def generate(target: Path) -> None:
         capture_output=True,
         text=True,
     )
+    # Reflection needs the descriptors. betterproto2 can include them too, but its messages would then import protobuf.
+    files = FileDescriptorSet.FromString(descriptors.read_bytes()).file
+    lines = "".join(f"    {file.SerializeToString()!r},\n" for file in files)
+    descriptors.write_text(f"{DOCSTRING}\nFILES = (\n{lines})\n", "utf-8")
     (target / "py.typed").unlink()
     for package in target.rglob("__init__.py"):
         if not package.read_text("utf-8"):

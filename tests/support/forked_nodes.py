@@ -27,7 +27,7 @@ from mynode.testing import cluster
 from mynode.testing.cluster import RealCluster
 
 _CONTEXT = multiprocessing.get_context("forkserver")
-_CONTEXT.set_forkserver_preload(["mynode.cli", "mynode.cluster.node_process", "mynode.rpc.server"])
+_CONTEXT.set_forkserver_preload(["mynode.cli", "mynode.commands", "mynode.cluster.node_process", "mynode.rpc.server"])
 
 
 class ForkedProcess:

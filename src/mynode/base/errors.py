@@ -105,6 +105,13 @@ class DataDirectoryError(MyNodeError):
     deterministic = False
 
 
+class LoadError(MyNodeError):
+    """A running node cannot import a library that a request needs."""
+
+    sqlstate = "53000"
+    deterministic = False
+
+
 class AddressInUseError(MyNodeError):
     """Another program listens on the address."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import Field, fields, make_dataclass
 from functools import cache
+from inspect import get_annotations
 from typing import dataclass_transform
 
 import msgspec
@@ -11,7 +12,9 @@ import msgspec
 
 @cache
 def _fields_of(cls: type[Frozen]) -> dict[str, Field[object]]:
-    twin = make_dataclass(cls.__name__, [(name, cls.__annotations__[name]) for name in cls.__struct_fields__])
+    types = {name: type_ for base in reversed(cls.__mro__) for name, type_ in get_annotations(base).items()}
+    described = [(name, types[name]) for name in cls.__struct_fields__]
+    twin = make_dataclass(cls.__name__, described, init=False, repr=False, eq=False)
     return {field.name: field for field in fields(twin)}
 
 

@@ -12,17 +12,17 @@ from __future__ import annotations
 
 import json
 from http import HTTPStatus
+from importlib import import_module
 from typing import Final
 
 import h11
 import trio
-from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, ProcessCollector, generate_latest
 
 from mynode.actors.logins import Logins
 from mynode.actors.ports import ClusterPort
 from mynode.base.access import read_credentials
-from mynode.base.errors import MyNodeError, NotProvenError
-from mynode.front.metrics import NodeCollector
+from mynode.base.errors import LoadError, MyNodeError, NotProvenError
+from mynode.base.imports import late_import
 from mynode.postgres.client_stream import ClientStream
 
 REQUEST_TIMEOUT_S: Final = 10.0
@@ -81,11 +81,18 @@ async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatu
         case b"/status":
             return HTTPStatus.OK, "application/json", json.dumps((await cluster.status()).fields()).encode()
         case b"/metrics":
-            registry = CollectorRegistry()
-            registry.register(NodeCollector(await cluster.status(), cluster.measures))
-            ProcessCollector(registry=registry)
-            return HTTPStatus.OK, CONTENT_TYPE_LATEST, generate_latest(registry)
+            return await _metrics(cluster)
     return HTTPStatus.NOT_FOUND, _TEXT, b"Available are /health/live, /health/ready, /metrics and /status\n"
+
+
+async def _metrics(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
+    try:
+        with late_import("metrics"):
+            await trio.to_thread.run_sync(import_module, "mynode.front.metrics")
+            from mynode.front.metrics import exposition
+    except LoadError as error:
+        return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error.message}\n".encode()
+    return HTTPStatus.OK, *exposition(await cluster.status(), cluster.measures)
 
 
 async def _readiness(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:

@@ -5,12 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import accumulate
 
+from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, ProcessCollector, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector
 
 from mynode.actors.ports import NodeStatus
 from mynode.base.measures import BOUNDS_S, Durations, Measures
 from mynode.raft.effects import Role
+
+
+def exposition(status: NodeStatus, measures: Measures) -> tuple[str, bytes]:
+    """The content type and the text of all metrics, including those of the process."""
+    registry = CollectorRegistry()
+    registry.register(NodeCollector(status, measures))
+    ProcessCollector(registry=registry)
+    return CONTENT_TYPE_LATEST, generate_latest(registry)
 
 
 class NodeCollector(Collector):

@@ -27,7 +27,6 @@ from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
 from mynode.node.surroundings import Surroundings, Timing
-from mynode.observability.spans import export_spans
 from mynode.relation.records import ROW_CACHE
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
@@ -193,6 +192,8 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
             )
             services = [partial(serve_here, sessions=node.front, cluster=node, peers=node)]
             if config.otlp_traces_url is not None:
+                from mynode.observability.spans import export_spans  # its HTTP client takes 1 MB
+
                 services.append(partial(export_spans, config.otlp_traces_url, identity, node.standings, node.tracer))
             await run_until_cancelled(node, *services)
             log.info("node stopped", node=config.node_id)

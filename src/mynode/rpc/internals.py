@@ -24,7 +24,7 @@ PRIVATE: Final = {
     H2Stream: ("state_machine", "outbound_flow_control_window", "_inbound_window_manager", "_expected_content_length"),
     Server: ("_handlers", "_protocol_factory"),
     Channel: ("_protocol_factory",),
-    ServerCall: ("_stream",),
+    ServerCall: ("_stream", "_recv_type", "_send_type"),
     ClientCall: ("_stream",),
     FrameBuffer: ("_data", "_headers_buffer"),
     Configuration: ("_keepalive_time",),
@@ -62,6 +62,11 @@ def configuration(window_bytes: int) -> Configuration:
 def stream_of(call: ServerCall[Any, Any] | ClientCall[Any, Any]) -> Stream:
     """The HTTP/2 stream of a call."""
     return call._stream
+
+
+def set_message_types(call: ServerCall[Any, Any], handler: Handler) -> None:
+    """Prepare a call for a handler that was not known when the call began."""
+    call._recv_type, call._send_type = handler.request_type, handler.reply_type
 
 
 def http2_of(connection: Connection) -> H2Connection:

@@ -7,10 +7,7 @@ import ssl
 from typing import Final
 
 import trio
-from google.protobuf import descriptor_pool
 from grpclib.health.check import ServiceStatus
-from grpclib.health.service import Health
-from grpclib.reflection.service import ServerReflection
 
 from mynode.actors.logins import Logins
 from mynode.actors.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
@@ -18,12 +15,12 @@ from mynode.base.certificates import Certificates
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.limits import MAX_CONNECTIONS
 from mynode.rpc.bridge import await_in_asyncio
-from mynode.rpc.generated.mynode import v1
 from mynode.rpc.guard import Guard
 from mynode.rpc.http2 import BoundedServer
 from mynode.rpc.internals import Servable
 from mynode.rpc.protobuf import ErrorDetailCodec, MessageCodec
 from mynode.rpc.services import ClusterService, RaftService, SqlService
+from mynode.rpc.standard_services import StandardServices
 
 STOP_TIMEOUT_S: Final = 2.0
 """How long a stopping server waits for replies to be sent."""
@@ -70,11 +67,10 @@ class GrpcServer:
         services: list[Servable] = [self._sql, ClusterService(cluster, guard, logins), raft]
         self._is_running = ServiceStatus()
         self._is_running.set(True)
-        register_descriptors()
         checks: dict[Servable, list[ServiceStatus]] = {service: [self._is_running] for service in services}
         checks[self._sql].append(_NoTrouble(cluster))
         self._server = BoundedServer(
-            ServerReflection.extend([*services, Health(checks)]),
+            [*services, StandardServices(checks)],
             codec=MessageCodec(),
             status_details_codec=ErrorDetailCodec(),
             max_connections=max_connections,
@@ -93,18 +89,3 @@ class GrpcServer:
         with trio.move_on_after(STOP_TIMEOUT_S):
             await self._sql.stop()
         await await_in_asyncio(self._server.stop(FLUSH_TIMEOUT_S))
-
-
-def register_descriptors() -> None:
-    """Copy the descriptors of MyNode's messages to protobuf's default pool, where reflection looks for them.
-
-    betterproto2 keeps them in another pool.
-    """
-    pool = descriptor_pool.Default()
-    for file in (
-        v1.MYNODE_V1_ERRORS_PROTO_DESCRIPTOR,
-        v1.MYNODE_V1_SQL_PROTO_DESCRIPTOR,
-        v1.MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR,
-        v1.MYNODE_V1_RAFT_PROTO_DESCRIPTOR,
-    ):
-        pool.AddSerializedFile(file.serialized_pb)

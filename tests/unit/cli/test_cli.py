@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from mynode import __version__, cli
+from mynode import __version__, cli, commands
 from mynode.base.errors import InvariantViolation, NoQuorumError
 
 Mynode = Callable[..., tuple[int, str, str]]
@@ -116,13 +116,13 @@ def test_errors_inside_groups_are_found_and_our_own_mistakes_keep_their_tracebac
     def fail() -> None:
         raise ExceptionGroup("nursery", [ExceptionGroup("inner", [NoQuorumError("no quorum")])])
 
-    monkeypatch.setattr(cli, "app", fail)
+    monkeypatch.setattr(commands, "app", fail)
     assert mynode() == (3, "", "mynode: error: no quorum\n")
 
     def mistake() -> None:
         raise InvariantViolation("two and two is four")
 
-    monkeypatch.setattr(cli, "app", mistake)
+    monkeypatch.setattr(commands, "app", mistake)
     code, _, err = mynode()
     assert code == 1
     assert "Traceback" in err
@@ -132,5 +132,5 @@ def test_an_interrupt_is_one_line(mynode: Mynode, monkeypatch: pytest.MonkeyPatc
     def interrupted() -> None:
         raise BaseExceptionGroup("of a nursery", [KeyboardInterrupt()])
 
-    monkeypatch.setattr(cli, "app", interrupted)
+    monkeypatch.setattr(commands, "app", interrupted)
     assert mynode("sql") == (130, "", "mynode: interrupted\n")

@@ -6,8 +6,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+from google.protobuf.descriptor_pool import DescriptorPool
+
 from mynode.rpc import methods
-from mynode.rpc.generated.mynode import v1
+from mynode.rpc.generated.descriptors import FILES
 
 ROOT = Path(__file__).parents[3]
 
@@ -30,11 +32,7 @@ def test_every_method_stands_in_the_table() -> None:
             method.input_type.name,
             method.output_type.name,
         )
-        for file in (
-            v1.MYNODE_V1_SQL_PROTO_DESCRIPTOR,
-            v1.MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR,
-            v1.MYNODE_V1_RAFT_PROTO_DESCRIPTOR,
-        )
+        for file in map(DescriptorPool().AddSerializedFile, FILES)
         for service in file.services_by_name.values()
         for method in service.methods
     }

@@ -6,13 +6,14 @@ from contextlib import suppress
 from typing import Any
 
 from google.protobuf import any_pb2, message_factory
-from google.protobuf.descriptor import FileDescriptor
+from google.protobuf.descriptor_pool import DescriptorPool
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.rpc.execute import encode_rows
+from mynode.rpc.generated.descriptors import FILES
 from mynode.rpc.generated.mynode import v1
 from mynode.rpc.protobuf import ERROR_DETAIL_URL, ErrorDetailCodec, MessageCodec
 from mynode.session.api import Row
@@ -27,20 +28,21 @@ values = st.one_of(
     st.binary(max_size=300),
 )
 CODEC = MessageCodec()
+POOL = DescriptorPool()
+for file in FILES:
+    POOL.AddSerializedFile(file)
 
 
-def google_class(file: FileDescriptor, name: str) -> Any:
+def google_class(name: str) -> Any:
     """The same message by protobuf's own runtime."""
-    return message_factory.GetMessageClass(file.message_types_by_name[name])
+    return message_factory.GetMessageClass(POOL.FindMessageTypeByName(f"mynode.v1.{name}"))
 
 
 @given(st.integers(0, 2**32 - 1), st.integers(0, 2**32 - 1), texts, st.binary(max_size=300))
 def test_frames_are_what_protobuf_writes(sender: int, receiver: int, cluster_id: str, batch: bytes) -> None:
     peer_frame = v1.PeerFrame(sender=sender, receiver=receiver, cluster_id=cluster_id, batch=batch)
     encoded = CODEC.encode(peer_frame, v1.PeerFrame)
-    expected = google_class(v1.MYNODE_V1_RAFT_PROTO_DESCRIPTOR, "PeerFrame")(
-        sender=sender, receiver=receiver, cluster_id=cluster_id, batch=batch
-    )
+    expected = google_class("PeerFrame")(sender=sender, receiver=receiver, cluster_id=cluster_id, batch=batch)
     assert encoded == expected.SerializeToString()
     assert CODEC.decode(encoded, v1.PeerFrame) == peer_frame
 
@@ -53,7 +55,7 @@ def test_frames_are_what_protobuf_writes(sender: int, receiver: int, cluster_id:
 
 @given(st.lists(st.lists(values, max_size=4).map(tuple), max_size=4))
 def test_rows_are_what_protobuf_reads(rows: list[Row]) -> None:
-    response = google_class(v1.MYNODE_V1_SQL_PROTO_DESCRIPTOR, "ExecuteResponse").FromString(encode_rows(rows))
+    response = google_class("ExecuteResponse").FromString(encode_rows(rows))
     read = [tuple(getattr(value, value.WhichOneof("kind")) for value in row.values) for row in response.rows]
     expected = [tuple(True if value is None else value for value in row) for row in rows]
     assert read == expected

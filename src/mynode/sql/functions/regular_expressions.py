@@ -13,8 +13,7 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Final, Protocol, TypeVar
 
-import re2
-
+from mynode.base.imports import late_import
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
@@ -103,6 +102,9 @@ class _Expression:
                 "a regular expression with both greedy and lazy parts can only test a text",
                 hint="To stop at a character, use [^...]* instead of .*?, for example <[^>]*> instead of <.*?>.",
             )
+        with late_import("regular expressions"):
+            import re2
+
         options = re2.Options()
         options.max_mem = _MOST_MEMORY
         options.log_errors = False

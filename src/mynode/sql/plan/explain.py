@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypeAlias, assert_never
 
+from mynode.base.frozen import Frozen
 from mynode.relation.names import name_of
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
@@ -49,8 +50,7 @@ class Measure:
         return {**time, "Actual Rows": self.rows, "Actual Loops": self.loops}
 
 
-@dataclass(frozen=True, slots=True)
-class Summary:
+class Summary(Frozen):
     """What ANALYZE says about the whole statement. `read` is the size of what COMMIT must validate."""
 
     read: str

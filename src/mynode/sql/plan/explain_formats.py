@@ -9,7 +9,6 @@ import json
 import re
 from collections.abc import Iterator, Mapping
 from typing import Final, TypeAlias
-from xml.sax.saxutils import escape
 
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.values.documents import Json
@@ -18,6 +17,8 @@ Document: TypeAlias = "Mapping[str, str | int | float | Document | list[Document
 
 _XML_NAMESPACE: Final = "http://www.postgresql.org/2009/explain"
 _NOT_IN_TAGS: Final = re.compile(r"[^\w.-]")
+
+_XML_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 
 
 def written(document: Document, form: ExplainFormat) -> str | Json:
@@ -58,4 +59,4 @@ def _xml(document: Document) -> Iterator[str]:
             yield from (f"  {line}" for part in parts for line in _xml(part))
             yield f"</{tag}>"
         else:
-            yield f"<{tag}>{escape(str(value))}</{tag}>"
+            yield f"<{tag}>{str(value).translate(_XML_ESCAPES)}</{tag}>"

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field, replace
 from typing import ClassVar, Final, TypeAlias, assert_never
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.windows import WindowFunction
@@ -38,16 +39,14 @@ class PlanColumn:
     deferred: bool = field(compare=False, default=False)
 
 
-@dataclass(frozen=True, slots=True)
-class Constant:
+class Constant(Frozen):
     """A value that is known when the statement is planned."""
 
     value: Value
     type: SqlType
 
 
-@dataclass(frozen=True, slots=True)
-class ColumnValue:
+class ColumnValue(Frozen):
     """The value of a column of the input row."""
 
     column: PlanColumn
@@ -58,8 +57,7 @@ class ColumnValue:
         return self.column.type
 
 
-@dataclass(frozen=True, slots=True)
-class OuterValue:
+class OuterValue(Frozen):
     """The value of a column of the outer row, the row for which a sub-query or look-up is running."""
 
     column: PlanColumn
@@ -70,16 +68,14 @@ class OuterValue:
         return self.column.type
 
 
-@dataclass(frozen=True, slots=True)
-class ParameterValue:
+class ParameterValue(Frozen):
     """The value of parameter `number` (from 1), converted to `type` before execution."""
 
     number: int
     type: SqlType
 
 
-@dataclass(frozen=True, slots=True)
-class Call:
+class Call(Frozen):
     """An operator, function or cast. If `Function.strict`, the result is NULL for a NULL argument."""
 
     function: Function
@@ -91,40 +87,35 @@ class Call:
         return self.function.result
 
 
-@dataclass(frozen=True, slots=True)
-class And:
+class And(Frozen):
     """TRUE if all operands are TRUE, FALSE if any is FALSE, else NULL."""
 
     operands: tuple[Expression, ...]
     type: ClassVar[SqlType] = BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class Or:
+class Or(Frozen):
     """TRUE if any operand is TRUE, FALSE if all are FALSE, else NULL."""
 
     operands: tuple[Expression, ...]
     type: ClassVar[SqlType] = BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class Not:
+class Not(Frozen):
     """TRUE for FALSE, FALSE for TRUE, NULL for NULL."""
 
     operand: Expression
     type: ClassVar[SqlType] = BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class IsNull:
+class IsNull(Frozen):
     """`operand IS NULL`; never NULL itself."""
 
     operand: Expression
     type: ClassVar[SqlType] = BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class IsTruth:
+class IsTruth(Frozen):
     """`operand IS TRUE` or, with `truth` False, `operand IS FALSE`; never NULL itself."""
 
     operand: Expression
@@ -132,8 +123,7 @@ class IsTruth:
     type: ClassVar[SqlType] = BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class IsDistinct:
+class IsDistinct(Frozen):
     """`left IS DISTINCT FROM right`: two NULLs count as equal. Never NULL itself. `equal` compares other values."""
 
     left: Expression
@@ -142,8 +132,7 @@ class IsDistinct:
     type: ClassVar[SqlType] = BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class InList:
+class InList(Frozen):
     """`operand IN (items)`; all have the same type."""
 
     operand: Expression
@@ -201,16 +190,14 @@ class Case:
     type: SqlType
 
 
-@dataclass(frozen=True, slots=True)
-class Coalesce:
+class Coalesce(Frozen):
     """The first operand that is not NULL; those after it are not evaluated."""
 
     operands: tuple[Expression, ...]
     type: SqlType
 
 
-@dataclass(frozen=True, slots=True)
-class SortKey:
+class SortKey(Frozen):
     """An expression to sort by, and its direction."""
 
     value: Expression
@@ -218,8 +205,7 @@ class SortKey:
     nulls_first: bool
 
 
-@dataclass(frozen=True, slots=True)
-class AggregateCall:
+class AggregateCall(Frozen):
     """An aggregate function over the rows of a group. Only an `Aggregation` node evaluates it.
 
     Attributes:
@@ -242,8 +228,7 @@ class AggregateCall:
         return self.aggregate.result
 
 
-@dataclass(frozen=True, slots=True)
-class FrameBound:
+class FrameBound(Frozen):
     """Where a frame starts or ends. The offset is a BIGINT, except in RANGE mode
     (`functions.windows.RANGE_OFFSETS`).
     """
@@ -252,8 +237,7 @@ class FrameBound:
     offset: Expression | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Frame:
+class Frame(Frozen):
     """Which rows of its partition a window function sees for a row."""
 
     mode: FrameMode
@@ -268,16 +252,14 @@ DEFAULT_FRAME: Final = Frame(
 """From the partition's first row to the current row's last peer."""
 
 
-@dataclass(frozen=True, slots=True)
-class Window:
+class Window(Frozen):
     """How rows are partitioned, and how each partition is sorted."""
 
     partition: tuple[Expression, ...]
     order: tuple[SortKey, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class WindowCall:
+class WindowCall(Frozen):
     """A function with OVER. Only a `Windowed` node evaluates it.
 
     Attributes:

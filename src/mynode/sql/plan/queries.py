@@ -18,6 +18,7 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.relation.paths import AccessPath
 from mynode.relation.schema import Table
 from mynode.sql.functions.function import Function
@@ -31,13 +32,11 @@ UNKNOWN_ROWS: Final = 10_000.0
 """The row count assumed for a table whose rows were not counted."""
 
 
-@dataclass(frozen=True, slots=True)
-class FullScan:
+class FullScan(Frozen):
     """All rows of the table."""
 
 
-@dataclass(frozen=True, slots=True)
-class KeyPoints:
+class KeyPoints(Frozen):
     """The rows with one of these combinations of values in the path's first columns, in the order of the path.
 
     For example, with a path (a, b) the keys ((1, 2), (3, 2)) mean `a = 1 AND b = 2 OR a = 3 AND b = 2`.
@@ -51,16 +50,14 @@ class KeyPoints:
     null_ordinals: tuple[int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Bound:
+class Bound(Frozen):
     """One end of a range."""
 
     value: Expression
     inclusive: bool
 
 
-@dataclass(frozen=True, slots=True)
-class KeyRange:
+class KeyRange(Frozen):
     """The rows that match `prefix` in the path's leading columns, with a non-NULL value within the bounds in the next.
 
     For example, with a path (a, b) the prefix (1) and the low bound 5, exclusive, mean `a = 1 AND b > 5`.
@@ -74,8 +71,7 @@ class KeyRange:
 Access: TypeAlias = FullScan | KeyPoints | KeyRange
 
 
-@dataclass(frozen=True, slots=True)
-class ComputedPath:
+class ComputedPath(Frozen):
     """An index on expressions or a partial index, over the columns of a `Scan`.
 
     Attributes:
@@ -91,10 +87,9 @@ class ComputedPath:
 # --- queries ----------------------------------------------------------------------------------------------------------
 
 
-class _SameColumns:
+class _SameColumns(Frozen):
     """A node that returns rows of its input."""
 
-    __slots__ = ()
     input: QueryNode
 
     @property
@@ -103,8 +98,7 @@ class _SameColumns:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True)
-class ValueRows:
+class ValueRows(Frozen):
     """Rows of expressions, as VALUES gives them. SELECT without FROM reads one row without columns."""
 
     rows: tuple[tuple[Expression, ...], ...]
@@ -126,8 +120,7 @@ class CatalogRows:
     settled: tuple[Expression, ...] = field(default=(), compare=False)
 
 
-@dataclass(frozen=True, slots=True)
-class FunctionRows:
+class FunctionRows(Frozen):
     """The rows that functions in FROM return, side by side: the first row of each, then the second, and so on.
 
     The columns of a function that has no more rows are NULL: `ROWS FROM (generate_series(1, 2), generate_series(1, 3))`
@@ -166,7 +159,7 @@ class Scan:
     table_columns: tuple[PlanColumn, ...]
     key: PlanColumn | None = None
     path: AccessPath | None = None
-    access: Access = FullScan()
+    access: Access = field(default_factory=FullScan)
     settled: tuple[Expression, ...] = field(default=(), compare=False)
     table_rows: float = field(default=UNKNOWN_ROWS, compare=False)
     reverse: bool = False
@@ -182,7 +175,6 @@ class Scan:
         return self.table_columns if self.key is None else (*self.table_columns, self.key)
 
 
-@dataclass(frozen=True, slots=True)
 class Filter(_SameColumns):
     """The rows for which the condition is TRUE.
 
@@ -191,13 +183,11 @@ class Filter(_SameColumns):
             by the values that the condition compares with the outer row (see `optimizer.keep_filtered`).
     """
 
-    input: QueryNode
     condition: Expression
     kept: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Project:
+class Project(Frozen):
     """Computes a new row from each row of the input: one expression per column."""
 
     input: QueryNode
@@ -205,7 +195,6 @@ class Project:
     columns: tuple[PlanColumn, ...]
 
 
-@dataclass(frozen=True, slots=True)
 class Sort(_SameColumns):
     """The rows sorted by the first key, then the second, and so on. The sort is stable.
 
@@ -213,32 +202,26 @@ class Sort(_SameColumns):
         first: (limit, offset) if only the first `limit` + `offset` rows are wanted.
     """
 
-    input: QueryNode
     keys: tuple[SortKey, ...]
     first: tuple[Expression, Expression | None] | None = None
 
 
-@dataclass(frozen=True, slots=True)
 class Limit(_SameColumns):
     """At most `limit` rows after the first `offset`. Both are BIGINT and do not depend on rows. NULL means no limit."""
 
-    input: QueryNode
     limit: Expression | None
     offset: Expression | None
 
 
-@dataclass(frozen=True, slots=True)
 class TiedLimit(_SameColumns):
     """FETCH ... WITH TIES: a `Limit` that also returns the following rows that equal its last one in the keys."""
 
-    input: QueryNode
     limit: Expression | None
     offset: Expression | None
     keys: tuple[Expression, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Aggregation:
+class Aggregation(Frozen):
     """One row for each group of rows with the same keys: the keys, then the aggregates over the group.
 
     Without keys, all rows are one group. This group exists even if there are no rows: `SELECT count(*)` returns 0.
@@ -272,14 +255,10 @@ class Windowed:
         object.__setattr__(self, "columns", (*self.input.columns, *self.results))
 
 
-@dataclass(frozen=True, slots=True)
 class Distinct(_SameColumns):
     """The rows without duplicates. Two NULLs count as equal here."""
 
-    input: QueryNode
 
-
-@dataclass(frozen=True, slots=True)
 class Shared(_SameColumns):
     """A WITH query that runs only once: `WITH x AS (SELECT random()) …`, or one that is MATERIALIZED.
 
@@ -289,15 +268,12 @@ class Shared(_SameColumns):
         key: the same for all uses; None for a result with only one use (see `optimizer.keep_results`).
     """
 
-    input: QueryNode
     key: int | None
 
 
-@dataclass(frozen=True, slots=True)
 class FirstOfEach(_SameColumns):
     """DISTINCT ON: the first row of each group with the same keys. Two NULLs count as equal here."""
 
-    input: QueryNode
     keys: tuple[Expression, ...]
 
 
@@ -365,23 +341,19 @@ class LookupJoin:
         object.__setattr__(self, "columns", _of_both(self.kind, self.left, self.right))
 
 
-@dataclass(frozen=True, slots=True)
-class OnlyValue:
+class OnlyValue(Frozen):
     """`(SELECT a ...)`: the only value of the only row; NULL if there is no row, an error if there are several."""
 
 
-@dataclass(frozen=True, slots=True)
-class OnlyRow:
+class OnlyRow(Frozen):
     """`(SELECT a, b ...)`: the only row as a RECORD; NULL if there is no row, an error if there are several."""
 
 
-@dataclass(frozen=True, slots=True)
-class AnyRow:
+class AnyRow(Frozen):
     """`EXISTS (SELECT ...)`: whether there is a row."""
 
 
-@dataclass(frozen=True, slots=True)
-class AnyMatch:
+class AnyMatch(Frozen):
     """`x IN (SELECT ...)` or `x > ANY (SELECT ...)`: whether a row matches.
 
     Attributes:
@@ -434,8 +406,7 @@ class SetOperator(Enum):
     EXCEPT = "Except"
 
 
-@dataclass(frozen=True, slots=True)
-class SetOperation:
+class SetOperation(Frozen):
     """UNION ALL, INTERSECT ALL or EXCEPT ALL. Without ALL, a `Distinct` is above it.
 
     Both sides have the same number of columns, with the same types.
@@ -447,8 +418,7 @@ class SetOperation:
     columns: tuple[PlanColumn, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Recursion:
+class Recursion(Frozen):
     """WITH RECURSIVE: runs the left side, then repeats the right side on the rows of the previous round.
 
     For `t (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM t WHERE n < 3)`, the left side returns 1. For 1 the right side

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import ForeignKey, Index, Schema, Sequence, Table, View
 from mynode.sql.plan.expressions import Expression, PlanColumn
@@ -12,15 +12,13 @@ from mynode.sql.plan.queries import QueryNode
 from mynode.sql.syntax import ast
 
 
-@dataclass(frozen=True, slots=True)
-class Select:
+class Select(Frozen):
     """A query whose rows go to the client."""
 
     input: QueryNode
 
 
-@dataclass(frozen=True, slots=True)
-class PerRow:
+class PerRow(Frozen):
     """Values that are computed from each row that a statement changes.
 
     Attributes:
@@ -34,24 +32,21 @@ class PerRow:
     query: QueryNode | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Returning:
+class Returning(Frozen):
     """RETURNING: the values that are returned for each changed row, over the columns of the statement's input."""
 
     values: PerRow
     columns: tuple[PlanColumn, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CheckRule:
+class CheckRule(Frozen):
     """A CHECK constraint: a row is rejected if the condition is FALSE, but not if it is NULL."""
 
     name: str
     condition: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class RowRules:
+class RowRules(Frozen):
     """The generated columns of each new row of a table, and the CHECK constraints that it must satisfy.
 
     Attributes:
@@ -66,8 +61,7 @@ class RowRules:
     checks: tuple[CheckRule, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CascadedTable:
+class CascadedTable(Frozen):
     """A table whose rows may change by a foreign key's action, such as ON DELETE CASCADE.
 
     Attributes:
@@ -78,15 +72,13 @@ class CascadedTable:
     defaults: tuple[Expression, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class ForeignKeys:
+class ForeignKeys(Frozen):
     """Marks a statement that must check foreign keys. Both tables of each key are among the tables of the plan."""
 
     cascaded: tuple[CascadedTable, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class ConflictUpdate:
+class ConflictUpdate(Frozen):
     """ON CONFLICT DO UPDATE: the existing row gets new values.
 
     Attributes:
@@ -98,8 +90,7 @@ class ConflictUpdate:
     values: PerRow
 
 
-@dataclass(frozen=True, slots=True)
-class OnConflict:
+class OnConflict(Frozen):
     """ON CONFLICT: what to do instead of inserting a row that violates a unique constraint.
 
     Attributes:
@@ -111,8 +102,7 @@ class OnConflict:
     update: ConflictUpdate | None
 
 
-@dataclass(frozen=True, slots=True)
-class Insert:
+class Insert(Frozen):
     """Inserts the rows of the input, which have the table's columns."""
 
     table: Table
@@ -123,8 +113,7 @@ class Insert:
     returning: Returning | None
 
 
-@dataclass(frozen=True, slots=True)
-class Update:
+class Update(Frozen):
     """Writes new values into rows of a table.
 
     Attributes:
@@ -142,8 +131,7 @@ class Update:
     returning: Returning | None
 
 
-@dataclass(frozen=True, slots=True)
-class Delete:
+class Delete(Frozen):
     """Deletes rows of a table.
 
     Attributes:
@@ -158,16 +146,14 @@ class Delete:
     returning: Returning | None
 
 
-@dataclass(frozen=True, slots=True)
-class CreateTable:
+class CreateTable(Frozen):
     """Creates a table. `table` is a draft, which gets its id from the catalog."""
 
     table: Table
     if_not_exists: bool
 
 
-@dataclass(frozen=True, slots=True)
-class CreateTableAs:
+class CreateTableAs(Frozen):
     """Creates a table without a primary key, and inserts the rows of the input if `with_data`. `table` is a draft."""
 
     table: Table
@@ -176,8 +162,7 @@ class CreateTableAs:
     with_data: bool
 
 
-@dataclass(frozen=True, slots=True)
-class DropTable:
+class DropTable(Frozen):
     """Drops tables.
 
     Attributes:
@@ -194,8 +179,7 @@ class DropTable:
     altered: tuple[Table, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeTypes:
+class ChangeTypes(Frozen):
     """Stores schemas whose types changed, and the affected `views` and `tables`. `tag` is the command tag."""
 
     tag: str
@@ -205,15 +189,13 @@ class ChangeTypes:
     dropped_views: tuple[View, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class CreateSequence:
+class CreateSequence(Frozen):
     """Creates a sequence. `sequence` is a draft; it is None if it exists, which IF NOT EXISTS allows."""
 
     sequence: Sequence | None
 
 
-@dataclass(frozen=True, slots=True)
-class AlterSequence:
+class AlterSequence(Frozen):
     """Changes a sequence. `tag` is the command tag.
 
     Attributes:
@@ -229,8 +211,7 @@ class AlterSequence:
     tag: str
 
 
-@dataclass(frozen=True, slots=True)
-class DropSequence:
+class DropSequence(Frozen):
     """Drops sequences. `altered` and `missing` are as in `DropTable`, and `tag` is the command tag."""
 
     sequences: tuple[Sequence, ...]
@@ -242,8 +223,7 @@ class DropSequence:
 ChangePlan: TypeAlias = Insert | Update | Delete
 
 
-@dataclass(frozen=True, slots=True)
-class CommonChange:
+class CommonChange(Frozen):
     """A statement in WITH that changes rows. Later parts of the statement can read its RETURNING rows.
 
     Attributes:
@@ -255,24 +235,21 @@ class CommonChange:
     change: Select | ChangePlan
 
 
-@dataclass(frozen=True, slots=True)
-class WithChanges:
+class WithChanges(Frozen):
     """Runs all changes, and then the statement. None of them sees what the others write."""
 
     changes: tuple[CommonChange, ...]
     statement: Select | ChangePlan
 
 
-@dataclass(frozen=True, slots=True)
-class Merge:
+class Merge(Frozen):
     """MERGE: the changes for its WHEN clauses. None of them sees what the others write."""
 
     table: Table
     changes: tuple[Select | ChangePlan, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Rewrite:
+class Rewrite(Frozen):
     """Writes all rows of a table again, because their values or keys change.
 
     Attributes:
@@ -286,8 +263,7 @@ class Rewrite:
     numbered: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Alteration:
+class Alteration(Frozen):
     """The effects of an ALTER TABLE.
 
     Attributes:
@@ -317,8 +293,7 @@ class Alteration:
     is_alone: bool
 
 
-@dataclass(frozen=True, slots=True)
-class AlterTable:
+class AlterTable(Frozen):
     """Changes a table. `table` is None if it does not exist, which IF EXISTS allows."""
 
     table: Table | None
@@ -326,40 +301,35 @@ class AlterTable:
     alteration: Alteration | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Truncate:
+class Truncate(Frozen):
     """Deletes all rows of the tables. `restarts` contains sequences that start again, with the tables that use them."""
 
     tables: tuple[Table, ...]
     restarts: tuple[tuple[Sequence, tuple[Table, ...]], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CreateView:
+class CreateView(Frozen):
     """Creates a view. `replaced` is the existing view of this name, for OR REPLACE."""
 
     view: View
     replaced: View | None
 
 
-@dataclass(frozen=True, slots=True)
-class DropView:
+class DropView(Frozen):
     """Drops views, including those that use them. `missing` are keys that do not exist, which IF EXISTS allows."""
 
     views: tuple[View, ...]
     missing: tuple[RelationKey, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CreateIndex:
+class CreateIndex(Frozen):
     """Creates an index. `draft` has no id yet; it is None if the index exists, which IF NOT EXISTS allows."""
 
     table: Table
     draft: Index | None
 
 
-@dataclass(frozen=True, slots=True)
-class DropIndex:
+class DropIndex(Frozen):
     """Drops indexes.
 
     Attributes:
@@ -371,8 +341,7 @@ class DropIndex:
     tables: tuple[Table, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Move:
+class Move(Frozen):
     """Renames tables, views and sequences, or moves them to another schema. `tag` is the command tag.
 
     Attributes:
@@ -384,8 +353,7 @@ class Move:
     after: tuple[Table | View | Sequence, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CreateSchema:
+class CreateSchema(Frozen):
     """Creates a schema.
 
     Attributes:
@@ -397,8 +365,7 @@ class CreateSchema:
     owner: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class RenameSchema:
+class RenameSchema(Frozen):
     """Renames a schema, which moves everything in it."""
 
     schema: Schema
@@ -406,51 +373,44 @@ class RenameSchema:
     contents: Move
 
 
-@dataclass(frozen=True, slots=True)
-class DropSchema:
+class DropSchema(Frozen):
     """Drops schemas and everything in them."""
 
     names: tuple[str, ...]
     contents: DropTable
 
 
-@dataclass(frozen=True, slots=True)
-class ShowTables:
+class ShowTables(Frozen):
     """SHOW TABLES. It reads the whole catalog when it runs, so it conflicts with every change of the schema."""
 
 
-@dataclass(frozen=True, slots=True)
-class Explain:
+class Explain(Frozen):
     """Returns a plan as text. With ANALYZE, runs it first and adds what was measured."""
 
     plan: DataPlan | SchemaPlan
     options: ast.ExplainOptions
 
 
-@dataclass(frozen=True, slots=True)
-class CommentOn:
+class CommentOn(Frozen):
     """Stores a schema or relation with a new comment on itself, a column, a constraint or an index."""
 
     object: Schema | Table | View | Sequence
 
 
-@dataclass(frozen=True, slots=True)
-class SetConstraints:
+class SetConstraints(Frozen):
     """Sets when DEFERRABLE constraints are checked: at COMMIT if `deferred`, else at once. No `names` means ALL."""
 
     names: tuple[str, ...] | None
     deferred: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Nothing:
+class Nothing(Frozen):
     """A statement that is accepted but does nothing, such as VACUUM. `tag` is its command tag."""
 
     tag: str
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeAccess:
+class ChangeAccess(Frozen):
     """Changes roles, privileges or owners. This needs no plan; see `execution.access_changes`."""
 
     statement: ast.AccessChange

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.sql.syntax.ast.expressions import ArrayPart, Default, Expression, Identifier
+from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import CommonTable, NamedTable, Query, SelectItem, TableReference, Values
 from mynode.sql.syntax.ast.schema import IndexColumn, StoredExpression
 
 
-@dataclass(frozen=True, slots=True)
-class DefaultValues:
+class DefaultValues(Located):
     """`DEFAULT VALUES`: one row with the default of each column."""
 
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Assignment:
+class Assignment(Frozen):
     """`column = value` of an UPDATE, or `column[i][j] = value` with subscripts."""
 
     column: Identifier
@@ -27,25 +26,22 @@ class Assignment:
     subscripts: tuple[ArrayPart, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class RowAssignment:
+class RowAssignment(Frozen):
     """`(columns) = (query)`, which assigns the query's only row. `(a, b) = (1, 2)` becomes two `Assignment`s."""
 
     columns: tuple[Identifier, ...]
     query: Query
 
 
-@dataclass(frozen=True, slots=True)
-class ConflictUpdate:
+class ConflictUpdate(Located):
     """`DO UPDATE SET assignments [WHERE where]`. `excluded` refers to the row that was to be inserted."""
 
     assignments: tuple[Assignment | RowAssignment, ...]
     where: Expression | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class OnConflict:
+class OnConflict(Located):
     """`ON CONFLICT [(columns) [WHERE where] | ON CONSTRAINT constraint] DO NOTHING | DO UPDATE ...`.
 
     Attributes:
@@ -59,7 +55,7 @@ class OnConflict:
     where: StoredExpression | None
     constraint: Identifier | None
     update: ConflictUpdate | None
-    position: int = field(compare=False)
+    position: int
 
 
 class Overriding(Enum):
@@ -69,8 +65,7 @@ class Overriding(Enum):
     USER_VALUE = "USER VALUE"
 
 
-@dataclass(frozen=True, slots=True)
-class Insert:
+class Insert(Located):
     """`[WITH ...] INSERT INTO table [(columns)] [OVERRIDING ...] source [ON CONFLICT ...] [RETURNING returning]`.
 
     Attributes:
@@ -85,11 +80,10 @@ class Insert:
     on_conflict: OnConflict | None
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Update:
+class Update(Located):
     """`[WITH common_tables] UPDATE table SET assignments [FROM sources] [WHERE where] [RETURNING returning]`."""
 
     table: NamedTable
@@ -98,11 +92,10 @@ class Update:
     where: Expression | None
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Delete:
+class Delete(Located):
     """`[WITH common_tables] DELETE FROM table [USING sources] [WHERE where] [RETURNING returning]`."""
 
     table: NamedTable
@@ -110,14 +103,13 @@ class Delete:
     where: Expression | None
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]
-    position: int = field(compare=False)
+    position: int
 
 
 Change: TypeAlias = Insert | Update | Delete
 
 
-@dataclass(frozen=True, slots=True)
-class CommonChange:
+class CommonChange(Located):
     """`name [(columns)] AS (change)` after WITH. Later parts of the statement can use its RETURNING rows.
 
     `may_recur` is set by WITH RECURSIVE. Here it only means that the parts of WITH can have any order.
@@ -126,21 +118,19 @@ class CommonChange:
     name: str
     columns: tuple[Identifier, ...]
     change: Change
-    position: int = field(compare=False)
+    position: int
     may_recur: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class WithChanges:
+class WithChanges(Located):
     """A statement whose WITH contains other statements that change rows. `statement` itself has no `common_tables`."""
 
     tables: tuple[CommonTable | CommonChange, ...]
     statement: Query | Change
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Merge:
+class Merge(Located):
     """`[WITH ...] MERGE INTO table USING source ON condition WHEN ...`.
 
     Attributes:
@@ -149,5 +139,5 @@ class Merge:
 
     table: NamedTable
     changes: tuple[Change, ...]
-    position: int = field(compare=False)
+    position: int
     common_tables: tuple[CommonTable, ...] = ()

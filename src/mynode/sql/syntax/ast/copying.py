@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 
+from mynode.base.frozen import Frozen
 from mynode.sql.syntax.ast.expressions import Identifier, TableName
+from mynode.sql.syntax.ast.node import Located
 
 
 class CopyFormat(Enum):
@@ -24,8 +25,7 @@ class CopyHeader(Enum):
     MATCH = "match"
 
 
-@dataclass(frozen=True, slots=True)
-class CopyOptions:
+class CopyOptions(Frozen):
     """The options, checked and with PostgreSQL's defaults.
 
     Attributes:
@@ -44,8 +44,7 @@ class CopyOptions:
     force_null: tuple[str, ...] | None = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Copy:
+class Copy(Located):
     """`COPY table [(columns)] FROM STDIN`, `COPY {table [(columns)] | (query)} TO STDOUT`, with options.
 
     Attributes:
@@ -58,8 +57,8 @@ class Copy:
     table: TableName | None
     columns: tuple[Identifier, ...]
     query: str
-    query_position: int = field(compare=False)
+    query_position: int
     is_from: bool
     options: CopyOptions
-    position: int = field(compare=False)
+    position: int
     condition: str = ""

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 
+from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import Query
 
 
-@dataclass(frozen=True, slots=True)
-class DeclareCursor:
+class DeclareCursor(Located):
     """`DECLARE name [[NO] SCROLL] CURSOR [WITH HOLD] FOR query`.
 
     Attributes:
@@ -20,7 +19,7 @@ class DeclareCursor:
     scrolls: bool | None
     holds: bool
     query: Query
-    position: int = field(compare=False)
+    position: int
 
 
 class FetchFrom(Enum):
@@ -32,8 +31,7 @@ class FetchFrom(Enum):
     HERE_TO_ONE = "relative"
 
 
-@dataclass(frozen=True, slots=True)
-class Fetch:
+class Fetch(Located):
     """`FETCH [direction] {FROM | IN} name`, or MOVE, which returns no rows (`moves`).
 
     | direction               | start       | count    |
@@ -50,12 +48,11 @@ class Fetch:
     start: FetchFrom
     count: int | None
     moves: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class CloseCursor:
+class CloseCursor(Located):
     """`CLOSE name | ALL`. The name is None for ALL."""
 
     name: str | None
-    position: int = field(compare=False)
+    position: int

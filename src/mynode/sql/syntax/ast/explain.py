@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
+
+from mynode.base.frozen import Frozen
 
 
 class ExplainFormat(Enum):
@@ -14,8 +15,7 @@ class ExplainFormat(Enum):
     YAML = "YAML"
 
 
-@dataclass(frozen=True, slots=True)
-class ExplainOptions:
+class ExplainOptions(Frozen):
     """What EXPLAIN shows.
 
     Attributes:

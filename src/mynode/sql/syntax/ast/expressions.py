@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.sql.syntax.ast.node import Located
 
 if TYPE_CHECKING:
     from mynode.sql.syntax.ast.queries import OrderItem, Query
@@ -13,28 +15,25 @@ if TYPE_CHECKING:
 # --- names ----------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class Identifier:
+class Identifier(Located):
     """A name with its position, such as a column in a list."""
 
     name: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class TableName:
+class TableName(Located):
     """`name` or `schema.name`."""
 
     schema: str | None
     name: str
-    position: int = field(compare=False)
+    position: int
 
     def __str__(self) -> str:
         return self.name if self.schema is None else f"{self.schema}.{self.name}"
 
 
-@dataclass(frozen=True, slots=True)
-class TypeName:
+class TypeName(Located):
     """The name of a type, in lower case with one space between its words: `double precision`.
 
     Aliases are not resolved yet: `int4`, `int` and `integer` are three names.
@@ -47,7 +46,7 @@ class TypeName:
 
     name: str
     arguments: tuple[int, ...]
-    position: int = field(compare=False)
+    position: int
     is_array: bool = False
     schema: str | None = None
 
@@ -55,57 +54,51 @@ class TypeName:
 # --- literals -------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class NullLiteral:
+class NullLiteral(Located):
     """`NULL`."""
 
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class BooleanLiteral:
+class BooleanLiteral(Located):
     """`TRUE` or `FALSE`."""
 
     value: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class IntegerLiteral:
+class IntegerLiteral(Located):
     """An integer of at most 64 bits, in any base. It includes a minus before it: `- 1` is one literal.
 
     A larger integer is a `DecimalLiteral`, as in PostgreSQL.
     """
 
     value: int
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DecimalLiteral:
+class DecimalLiteral(Located):
     """A number with a point or an exponent (`-1.50`, `1e10`), or an integer of more than 64 bits.
 
     It is stored as text, so that no digit is lost. `float` and `Decimal` accept this text.
     """
 
     text: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class StringLiteral:
+class StringLiteral(Located):
     """The value of `'...'` or `E'...'`, without quotes and escapes. Its type depends on the context."""
 
     value: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class BytesLiteral:
+class BytesLiteral(Located):
     """The value of `X'...'`."""
 
     value: bytes
-    position: int = field(compare=False)
+    position: int
 
 
 Literal: TypeAlias = NullLiteral | BooleanLiteral | IntegerLiteral | DecimalLiteral | StringLiteral | BytesLiteral
@@ -176,51 +169,45 @@ class LogicalOperator(Enum):
     OR = "OR"
 
 
-@dataclass(frozen=True, slots=True)
-class ColumnReference:
+class ColumnReference(Located):
     """`column`, `table.column` or `schema.table.column`. `table` can be a qualified name (`relation.names`)."""
 
     table: str | None
     column: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Parameter:
+class Parameter(Located):
     """`$1` or `?`. Numbers start at 1, and each `?` gets the next number. A statement cannot use both styles."""
 
     number: int
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Unary:
+class Unary(Located):
     """`operator operand`."""
 
     operator: UnaryOperator
     operand: Expression
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Binary:
+class Binary(Located):
     """`left operator right`. `a + b + c` is `(a + b) + c`; a long chain is a `Chain`."""
 
     operator: BinaryOperator
     left: Expression
     right: Expression
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Previous:
+class Previous(Located):
     """In a `Chain`: the value of the previous part."""
 
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Chain:
+class Chain(Located):
     """A long chain of operators, cut into parts, so that a tree of a thousand operators is not a thousand deep.
 
     Each part after the first contains `Previous`, the value of the part before it. For example, `a + b + c + d` could
@@ -228,49 +215,44 @@ class Chain:
     """
 
     parts: tuple[Expression, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Logical:
+class Logical(Located):
     """`a AND b AND ...` or `a OR b OR ...` as one node, so that a thousand conditions are not a thousand deep."""
 
     operator: LogicalOperator
     operands: tuple[Expression, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class IsNull:
+class IsNull(Located):
     """`operand IS [NOT] NULL` (also `ISNULL`, `NOTNULL`)."""
 
     operand: Expression
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class IsTruth:
+class IsTruth(Located):
     """`operand IS [NOT] TRUE | FALSE | UNKNOWN`. `truth` is None for UNKNOWN."""
 
     operand: Expression
     truth: bool | None
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class IsDistinct:
+class IsDistinct(Located):
     """`left IS [NOT] DISTINCT FROM right`."""
 
     left: Expression
     right: Expression
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Between:
+class Between(Located):
     """`operand [NOT] BETWEEN [SYMMETRIC] low AND high`."""
 
     operand: Expression
@@ -278,21 +260,19 @@ class Between:
     high: Expression
     negated: bool
     symmetric: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class InList:
+class InList(Located):
     """`operand [NOT] IN (items...)`, at least one item."""
 
     operand: Expression
     items: tuple[Expression, ...]
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Like:
+class Like(Located):
     """`operand [NOT] LIKE | ILIKE pattern [ESCAPE escape]`. The default escape character is the backslash."""
 
     operand: Expression
@@ -300,30 +280,27 @@ class Like:
     escape: Expression | None
     case_insensitive: bool
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SimilarTo:
+class SimilarTo(Located):
     """`operand [NOT] SIMILAR TO pattern [ESCAPE escape]`. The default escape character is the backslash."""
 
     operand: Expression
     pattern: Expression
     escape: Expression | None
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class CaseBranch:
+class CaseBranch(Frozen):
     """`WHEN condition THEN result`."""
 
     condition: Expression
     result: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Case:
+class Case(Located):
     """`CASE [operand] WHEN ... THEN ... [ELSE otherwise] END`.
 
     With an operand, the condition of a branch is a value that the operand is compared with. Without ELSE, `otherwise`
@@ -333,20 +310,18 @@ class Case:
     operand: Expression | None
     branches: tuple[CaseBranch, ...]
     otherwise: Expression | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Cast:
+class Cast(Located):
     """`CAST(operand AS type)`, `operand::type`, or a typed literal such as `BOOLEAN 'yes'`."""
 
     operand: Expression
     type: TypeName
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class FunctionCall:
+class FunctionCall(Located):
     """`name([DISTINCT] arguments [ORDER BY order_by]) [FILTER (WHERE filter)] [OVER over]`, or `name(*)`.
 
     `coalesce`, `nullif`, `greatest` and `least` are calls, too, and so are functions without parentheses, such as
@@ -364,44 +339,40 @@ class FunctionCall:
     star: bool
     filter: Expression | None
     order_by: tuple[OrderItem, ...]
-    position: int = field(compare=False)
+    position: int
     over: Window | Identifier | None = None
     names: tuple[str, ...] = ()
     within_group: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class RowValue:
+class RowValue(Located):
     """`(a, b, ...)` with two or more entries, or `ROW(a, ...)` with one or more."""
 
     entries: tuple[Expression, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ScalarSubquery:
+class ScalarSubquery(Located):
     """`(query)` as a value: the only column of its only row; NULL if it returns no row."""
 
     query: Query
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Exists:
+class Exists(Located):
     """`EXISTS (query)`."""
 
     query: Query
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class InSubquery:
+class InSubquery(Located):
     """`operand [NOT] IN (query)`."""
 
     operand: Expression
     query: Query
     negated: bool
-    position: int = field(compare=False)
+    position: int
 
 
 class Quantifier(Enum):
@@ -411,46 +382,41 @@ class Quantifier(Enum):
     ALL = "ALL"
 
 
-@dataclass(frozen=True, slots=True)
-class QuantifiedComparison:
+class QuantifiedComparison(Located):
     """`left operator ANY | ALL (query)`; the operator is a comparison."""
 
     operator: BinaryOperator
     quantifier: Quantifier
     left: Expression
     query: Query
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ArrayComparison:
+class ArrayComparison(Located):
     """`left operator ANY (array)`, or ALL, where the operator is a comparison."""
 
     operator: BinaryOperator
     quantifier: Quantifier
     left: Expression
     array: Expression
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ArrayValue:
+class ArrayValue(Located):
     """`ARRAY[a, b, ...]`. In `ARRAY[[1, 2], [3, 4]]`, each inner `[...]` is an `ArrayValue`, too."""
 
     elements: tuple[Expression, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ArrayQuery:
+class ArrayQuery(Located):
     """`ARRAY(query)`: the values of the query's only column."""
 
     query: Query
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ArrayPart:
+class ArrayPart(Frozen):
     """One pair of brackets in a subscript: `[low]`, or the slice `[low:high]`, whose bounds can be missing."""
 
     low: Expression | None
@@ -458,17 +424,15 @@ class ArrayPart:
     is_slice: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Subscript:
+class Subscript(Located):
     """`array[i][j]`, `array[i:j]`."""
 
     array: Expression
     parts: tuple[ArrayPart, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Field:
+class Field(Located):
     """`(row).name`: one entry of a row value, or one column of the rows that a function returns.
 
     Attributes:
@@ -477,15 +441,14 @@ class Field:
 
     row: Expression
     name: str | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class WholeRow:
+class WholeRow(Located):
     """`table.*` outside a select list, or a bare table name as in `count(table)`: the row as one value."""
 
     table: str
-    position: int = field(compare=False)
+    position: int
 
 
 Expression: TypeAlias = (
@@ -521,8 +484,7 @@ Expression: TypeAlias = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Default:
+class Default(Located):
     """DEFAULT instead of a value, in INSERT and UPDATE."""
 
-    position: int = field(compare=False)
+    position: int

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.sql.syntax.ast.expressions import (
     Default,
     Expression,
@@ -16,23 +16,22 @@ from mynode.sql.syntax.ast.expressions import (
     TableName,
     TypeName,
 )
+from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.windows import NamedWindow
 
 # --- FROM -----------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class NamedTable:
+class NamedTable(Located):
     """`table [[AS] alias [(columns)]]`. `columns` rename the first columns of the table, in FROM and USING only."""
 
     table: TableName
     alias: str | None
     columns: tuple[Identifier, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DerivedTable:
+class DerivedTable(Located):
     """A query in FROM: `[LATERAL] (query) [[AS] alias [(columns)]]`.
 
     Attributes:
@@ -43,12 +42,11 @@ class DerivedTable:
     query: Query
     alias: str | None
     columns: tuple[Identifier, ...]
-    position: int = field(compare=False)
+    position: int
     lateral: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class FunctionTable:
+class FunctionTable(Located):
     """One or more functions in FROM: `function(...)` or `ROWS FROM (function(...), ...)`.
 
     LATERAL before it changes nothing: arguments can always use columns of the tables before it in FROM. It can be
@@ -62,7 +60,7 @@ class FunctionTable:
     with_ordinality: bool
     alias: str | None
     columns: tuple[Identifier, ...]
-    position: int = field(compare=False)
+    position: int
     types: tuple[TypeName, ...] = ()
 
 
@@ -76,8 +74,7 @@ class JoinKind(Enum):
     CROSS = "CROSS"
 
 
-@dataclass(frozen=True, slots=True)
-class Join:
+class Join(Located):
     """`[NATURAL] kind JOIN table [ON on | USING (using)]`, without the left table.
 
     It has exactly one of `on`, `using` and `natural`; a CROSS JOIN has none of them.
@@ -88,16 +85,15 @@ class Join:
     on: Expression | None
     using: tuple[Identifier, ...]
     natural: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class JoinedTables:
+class JoinedTables(Located):
     """`table JOIN ... JOIN ...`. Each join has all tables before it on its left side."""
 
     first: TableReference
     joins: tuple[Join, ...]
-    position: int = field(compare=False)
+    position: int
 
 
 TableReference: TypeAlias = NamedTable | DerivedTable | FunctionTable | JoinedTables
@@ -105,28 +101,25 @@ TableReference: TypeAlias = NamedTable | DerivedTable | FunctionTable | JoinedTa
 # --- queries --------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class Star:
+class Star(Located):
     """`*` or `[schema.]table.*` in a select list. `table` is as in `ColumnReference`."""
 
     table: str | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SelectExpression:
+class SelectExpression(Located):
     """`expression [[AS] alias]` in a select list."""
 
     expression: Expression
     alias: str | None
-    position: int = field(compare=False)
+    position: int
 
 
 SelectItem: TypeAlias = SelectExpression | Star
 
 
-@dataclass(frozen=True, slots=True)
-class Select:
+class Select(Located):
     """`SELECT [DISTINCT [ON (distinct_on)]] items [FROM sources] [WHERE where] [GROUP BY group_by] [HAVING having]
     [WINDOW windows]`.
 
@@ -144,18 +137,17 @@ class Select:
     group_by: tuple[Expression, ...]
     having: Expression | None
     distinct: bool
-    position: int = field(compare=False)
+    position: int
     distinct_on: tuple[Expression, ...] = ()
     windows: tuple[NamedWindow, ...] = ()
     grouping_sets: tuple[tuple[int, ...], ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Values:
+class Values(Located):
     """`VALUES (...), (...)`: one or more rows of the same length. `Default` occurs only in an INSERT."""
 
     rows: tuple[tuple[Expression | Default, ...], ...]
-    position: int = field(compare=False)
+    position: int
 
 
 class SetOperator(Enum):
@@ -166,8 +158,7 @@ class SetOperator(Enum):
     EXCEPT = "EXCEPT"
 
 
-@dataclass(frozen=True, slots=True)
-class SetOperation:
+class SetOperation(Located):
     """`operand operator [ALL] operand ...`. `distinct` is whether ALL is missing.
 
     A chain with the same operator is one node, so a thousand queries are not a thousand deep. For example,
@@ -180,14 +171,13 @@ class SetOperation:
     operator: SetOperator
     operands: tuple[QueryBody | Query, ...]
     distinct: bool
-    position: int = field(compare=False)
+    position: int
 
 
 QueryBody: TypeAlias = Select | Values | SetOperation
 
 
-@dataclass(frozen=True, slots=True)
-class OrderItem:
+class OrderItem(Located):
     """`expression [ASC | DESC] [NULLS FIRST | LAST]`.
 
     Attributes:
@@ -197,11 +187,10 @@ class OrderItem:
     expression: Expression
     descending: bool
     nulls_first: bool | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Search:
+class Search(Frozen):
     """`SEARCH {DEPTH | BREADTH} FIRST BY columns SET name` after a recursive query."""
 
     breadth_first: bool
@@ -209,8 +198,7 @@ class Search:
     name: Identifier
 
 
-@dataclass(frozen=True, slots=True)
-class Cycle:
+class Cycle(Frozen):
     """`CYCLE columns SET mark [TO value DEFAULT default] USING path` after a recursive query.
 
     Without values, the mark is TRUE or FALSE.
@@ -223,8 +211,7 @@ class Cycle:
     path: Identifier
 
 
-@dataclass(frozen=True, slots=True)
-class CommonTable:
+class CommonTable(Located):
     """`name [(columns)] AS [[NOT] MATERIALIZED] (query)` after WITH. Later WITH queries can refer to it.
 
     Attributes:
@@ -236,7 +223,7 @@ class CommonTable:
     columns: tuple[Identifier, ...]
     query: Query
     materialized: bool | None
-    position: int = field(compare=False)
+    position: int
     may_recur: bool = False
     search: Search | None = None
     cycle: Cycle | None = None
@@ -250,8 +237,7 @@ class LockWait(Enum):
     NOWAIT = "NOWAIT"
 
 
-@dataclass(frozen=True, slots=True)
-class Locking:
+class Locking(Located):
     """`FOR {UPDATE | NO KEY UPDATE | SHARE | KEY SHARE} [OF tables] [SKIP LOCKED | NOWAIT]`.
 
     Attributes:
@@ -261,11 +247,10 @@ class Locking:
     is_shared: bool
     tables: tuple[Identifier, ...]
     wait: LockWait
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Query:
+class Query(Located):
     """`[WITH common_tables] body [ORDER BY ...] [LIMIT limit] [OFFSET offset]`.
 
     Attributes:
@@ -280,7 +265,7 @@ class Query:
     limit: Expression | None
     offset: Expression | None
     common_tables: tuple[CommonTable, ...]
-    position: int = field(compare=False)
+    position: int
     as_of: IntegerLiteral | StringLiteral | None = None
     with_ties: bool = False
     locking: tuple[Locking, ...] = ()

@@ -5,7 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.sql.syntax.ast.expressions import Identifier, TableName
+from mynode.sql.syntax.ast.node import Located
 
 RoleOption: TypeAlias = tuple[str, bool | int | str | None]
 """The name of a field of `relation.roles.Role`, and its value. A password is the text itself."""
@@ -38,28 +40,25 @@ class AlterRole:
     position: int = field(compare=False)
 
 
-@dataclass(frozen=True, slots=True)
-class DropRole:
+class DropRole(Located):
     """`DROP {ROLE | USER} [IF EXISTS] name, ...`."""
 
     names: tuple[Identifier, ...]
     if_exists: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class GrantRole:
+class GrantRole(Located):
     """`GRANT roles TO members [WITH ADMIN OPTION]`, or `REVOKE [ADMIN OPTION FOR] roles FROM members`."""
 
     revokes: bool
     roles: tuple[Identifier, ...]
     members: tuple[Identifier, ...]
     admin_option: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class GrantedObjects:
+class GrantedObjects(Frozen):
     """The objects of a GRANT: `TABLE name, ...`, `ALL TABLES IN SCHEMA name, ...`, `TABLES` for future ones, and so on.
 
     Attributes:
@@ -73,8 +72,7 @@ class GrantedObjects:
     schemas: tuple[Identifier, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Grant:
+class Grant(Located):
     """`GRANT privileges ON objects TO roles [WITH GRANT OPTION]`, or `REVOKE [GRANT OPTION FOR] ... FROM roles`.
 
     Attributes:
@@ -87,11 +85,10 @@ class Grant:
     objects: GrantedObjects
     roles: tuple[Identifier, ...]
     grant_option: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DefaultPrivileges:
+class DefaultPrivileges(Located):
     """`ALTER DEFAULT PRIVILEGES [FOR ROLE creators] [IN SCHEMA schemas] {GRANT | REVOKE} ...`: a GRANT for new objects.
 
     Without creators, it applies to the objects of the current role.
@@ -99,26 +96,24 @@ class DefaultPrivileges:
 
     creators: tuple[Identifier, ...]
     grant: Grant
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeOwner:
+class ChangeOwner(Located):
     """`ALTER kind name OWNER TO role`."""
 
     kind: str
     name: TableName
     owner: Identifier
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeOwned:
+class ChangeOwned(Located):
     """`REASSIGN OWNED BY roles TO new_owner`, or, without a new owner, `DROP OWNED BY roles`."""
 
     roles: tuple[Identifier, ...]
     new_owner: Identifier | None
-    position: int = field(compare=False)
+    position: int
 
 
 RoleChange: TypeAlias = CreateRole | AlterRole | DropRole | GrantRole

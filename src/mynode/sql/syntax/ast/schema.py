@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.relation.schema import Identity as Identity
 from mynode.relation.schema import OnCommit as OnCommit
 from mynode.relation.schema import ReferentialAction as ReferentialAction
 from mynode.sql.syntax.ast.expressions import Expression, Identifier, TableName, TypeName
+from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import Query
 from mynode.sql.syntax.ast.user_types import AddLabel, RenameLabel
 
 
-@dataclass(frozen=True, slots=True)
-class StoredExpression:
+class StoredExpression(Frozen):
     """A DEFAULT or CHECK expression, which the schema stores as text. It has no parameters.
 
     Attributes:
@@ -29,8 +29,7 @@ class StoredExpression:
 # --- sequences ------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class SequenceOptions:
+class SequenceOptions(Located):
     """The options of a sequence, or of an identity column. None means that an option is not given.
 
     Attributes:
@@ -45,63 +44,57 @@ class SequenceOptions:
     cycles: bool | None = None
     owner: tuple[TableName, Identifier] | tuple[None, None] | None = None
     name: TableName | None = None
-    position: int = field(default=0, compare=False)
+    position: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class CreateSequence:
+class CreateSequence(Located):
     """`CREATE SEQUENCE [IF NOT EXISTS] sequence options`."""
 
     sequence: TableName
     if_not_exists: bool
     options: SequenceOptions
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class AlterSequence:
+class AlterSequence(Located):
     """`ALTER SEQUENCE [IF EXISTS] sequence {options | RENAME TO name | SET SCHEMA schema}`."""
 
     sequence: TableName
     if_exists: bool
     change: SequenceOptions | RenameTable | SetSchema
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropSequence:
+class DropSequence(Located):
     """`DROP SEQUENCE [IF EXISTS] sequences [CASCADE | RESTRICT]`."""
 
     sequences: tuple[TableName, ...]
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
 # --- types ----------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class CreateEnum:
+class CreateEnum(Located):
     """`CREATE TYPE name AS ENUM (labels)`."""
 
     name: TableName
     labels: tuple[str, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class AlterType:
+class AlterType(Located):
     """`ALTER {TYPE | DOMAIN} name action`. `kind` is `type` or `domain`. Actions on columns name the column `value`."""
 
     kind: str
     name: TableName
     action: TypeAlteration
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class CreateDomain:
+class CreateDomain(Located):
     """`CREATE DOMAIN name [AS] type [DEFAULT default] [NOT NULL] [CONSTRAINT name] [CHECK (condition)] ...`."""
 
     name: TableName
@@ -109,25 +102,23 @@ class CreateDomain:
     default: StoredExpression | None
     not_null: bool
     checks: tuple[Check, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropType:
+class DropType(Located):
     """`DROP TYPE | DOMAIN [IF EXISTS] names [CASCADE | RESTRICT]`. `kind` is `type` or `domain`."""
 
     kind: str
     names: tuple[TableName, ...]
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
 # --- columns and constraints ----------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class ColumnDefinition:
+class ColumnDefinition(Located):
     """`name type [NOT NULL] [DEFAULT default] [GENERATED identity AS {IDENTITY | (generated) STORED}]`.
 
     `position` is the name's.
@@ -142,33 +133,30 @@ class ColumnDefinition:
     default: StoredExpression | None
     identity: Identity | None
     generated: StoredExpression | None
-    position: int = field(compare=False)
+    position: int
     options: SequenceOptions | None = None
     collation: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class PrimaryKey:
+class PrimaryKey(Located):
     """`[CONSTRAINT name] PRIMARY KEY (columns)`, or PRIMARY KEY in the definition of a column."""
 
     name: str | None
     columns: tuple[Identifier, ...]
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Unique:
+class Unique(Located):
     """`[CONSTRAINT name] UNIQUE (columns)`, or UNIQUE in the definition of a column."""
 
     name: str | None
     columns: tuple[Identifier, ...]
-    position: int = field(compare=False)
+    position: int
     deferrable: bool = False
     deferred: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Check:
+class Check(Located):
     """`[CONSTRAINT name] CHECK (condition)`.
 
     Attributes:
@@ -178,11 +166,10 @@ class Check:
     name: str | None
     condition: StoredExpression
     column: str | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ForeignKey:
+class ForeignKey(Located):
     """`[CONSTRAINT name] FOREIGN KEY (columns) REFERENCES table [(referenced)]
     [MATCH FULL | SIMPLE] [ON DELETE action] [ON UPDATE action] [[NOT] DEFERRABLE] [INITIALLY DEFERRED | IMMEDIATE]`.
 
@@ -197,7 +184,7 @@ class ForeignKey:
     on_delete: ReferentialAction
     on_update: ReferentialAction
     match_full: bool
-    position: int = field(compare=False)
+    position: int
     deferrable: bool = False
     deferred: bool = False
 
@@ -207,8 +194,7 @@ TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey
 # --- tables ---------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class CreateTable:
+class CreateTable(Located):
     """`CREATE TABLE [IF NOT EXISTS] table (columns and constraints) [ON COMMIT ...]`. Both can be empty.
 
     A temporary table has the schema `pg_temp`.
@@ -218,35 +204,32 @@ class CreateTable:
     if_not_exists: bool
     columns: tuple[ColumnDefinition, ...]
     constraints: tuple[TableConstraint, ...]
-    position: int = field(compare=False)
+    position: int
     on_commit: OnCommit | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class DropTable:
+class DropTable(Located):
     """`DROP TABLE [IF EXISTS] tables [CASCADE | RESTRICT]`."""
 
     tables: tuple[TableName, ...]
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Truncate:
+class Truncate(Located):
     """`TRUNCATE [TABLE] tables [RESTART IDENTITY | CONTINUE IDENTITY] [CASCADE | RESTRICT]`."""
 
     tables: tuple[TableName, ...]
     restart_identity: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
 # --- ALTER TABLE ----------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class CreateTableAs:
+class CreateTableAs(Located):
     """`CREATE TABLE [IF NOT EXISTS] table [(columns)] [ON COMMIT ...] AS query [WITH [NO] DATA]`."""
 
     table: TableName
@@ -254,50 +237,45 @@ class CreateTableAs:
     columns: tuple[Identifier, ...]
     query: Query
     with_data: bool
-    position: int = field(compare=False)
+    position: int
     on_commit: OnCommit | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class AddColumn:
+class AddColumn(Located):
     """`ADD [COLUMN] [IF NOT EXISTS] column`, with the constraints in its definition."""
 
     column: ColumnDefinition
     constraints: tuple[TableConstraint, ...]
     if_not_exists: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropColumn:
+class DropColumn(Located):
     """`DROP [COLUMN] [IF EXISTS] column [CASCADE | RESTRICT]`."""
 
     column: Identifier
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SetDefault:
+class SetDefault(Located):
     """`ALTER [COLUMN] column {SET DEFAULT default | DROP DEFAULT}`. `default` is None for DROP."""
 
     column: Identifier
     default: StoredExpression | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SetNotNull:
+class SetNotNull(Located):
     """`ALTER [COLUMN] column {SET | DROP} NOT NULL`. `not_null` is False for DROP."""
 
     column: Identifier
     not_null: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SetIdentity:
+class SetIdentity(Located):
     """`ALTER [COLUMN] column {ADD GENERATED ... AS IDENTITY | SET GENERATED ... | DROP IDENTITY [IF EXISTS]}`.
 
     SET can also, or only, change `options`.
@@ -311,80 +289,72 @@ class SetIdentity:
     identity: Identity | None
     is_new: bool
     if_exists: bool
-    position: int = field(compare=False)
+    position: int
     options: SequenceOptions | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class DropExpression:
+class DropExpression(Located):
     """`ALTER [COLUMN] column DROP EXPRESSION [IF EXISTS]`."""
 
     column: Identifier
     if_exists: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class AddConstraint:
+class AddConstraint(Located):
     """`ADD constraint`."""
 
     constraint: TableConstraint
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropConstraint:
+class DropConstraint(Located):
     """`DROP CONSTRAINT [IF EXISTS] constraint [CASCADE | RESTRICT]`."""
 
     constraint: Identifier
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class RenameColumn:
+class RenameColumn(Located):
     """`RENAME [COLUMN] column TO new_name`, which is always the only action."""
 
     column: Identifier
     new_name: Identifier
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SetType:
+class SetType(Located):
     """`ALTER [COLUMN] column [SET DATA] TYPE type [USING using]`."""
 
     column: Identifier
     type: TypeName
     using: Expression | None
-    position: int = field(compare=False)
+    position: int
     collation: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class RenameConstraint:
+class RenameConstraint(Located):
     """`RENAME CONSTRAINT constraint TO new_name`, which is always the only action."""
 
     constraint: Identifier
     new_name: Identifier
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class RenameTable:
+class RenameTable(Located):
     """`RENAME TO new_name`, which is always the only action."""
 
     new_name: Identifier
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class SetSchema:
+class SetSchema(Located):
     """`SET SCHEMA schema`, which is always the only action."""
 
     schema: Identifier
-    position: int = field(compare=False)
+    position: int
 
 
 TypeAlteration: TypeAlias = AddLabel | RenameLabel | RenameTable | SetDefault | SetNotNull | Check | DropConstraint
@@ -406,53 +376,48 @@ TableAlteration: TypeAlias = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class AlterTable:
+class AlterTable(Located):
     """`ALTER TABLE [IF EXISTS] table alteration, ...`."""
 
     table: TableName
     if_exists: bool
     alterations: tuple[TableAlteration, ...]
-    position: int = field(compare=False)
+    position: int
 
 
 # --- schemas ---------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class CreateSchema:
+class CreateSchema(Located):
     """`CREATE SCHEMA [IF NOT EXISTS] name [AUTHORIZATION owner]`."""
 
     name: Identifier
     if_not_exists: bool
     owner: Identifier | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class RenameSchema:
+class RenameSchema(Located):
     """`ALTER SCHEMA name RENAME TO new_name`."""
 
     name: Identifier
     new_name: Identifier
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropSchema:
+class DropSchema(Located):
     """`DROP SCHEMA [IF EXISTS] names [CASCADE | RESTRICT]`."""
 
     names: tuple[Identifier, ...]
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
 # --- indexes and views ----------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class IndexColumn:
+class IndexColumn(Frozen):
     """`{column | expression} [ASC | DESC] [NULLS FIRST | LAST]`. `nulls_first` is as in `OrderItem`."""
 
     value: Identifier | StoredExpression
@@ -461,8 +426,7 @@ class IndexColumn:
     operator_class: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class CreateIndex:
+class CreateIndex(Located):
     """`CREATE [UNIQUE] INDEX [IF NOT EXISTS] [name] ON table (columns) [INCLUDE (included)] [WHERE where]`.
 
     Attributes:
@@ -477,22 +441,20 @@ class CreateIndex:
     columns: tuple[IndexColumn, ...]
     included: tuple[Identifier, ...]
     where: StoredExpression | None
-    position: int = field(compare=False)
+    position: int
     is_gin: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class DropIndex:
+class DropIndex(Located):
     """`DROP INDEX [IF EXISTS] indexes [CASCADE | RESTRICT]`."""
 
     indexes: tuple[TableName, ...]
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class CreateView:
+class CreateView(Located):
     """`CREATE [OR REPLACE] VIEW view [(columns)] AS query`. The query has no parameters.
 
     Attributes:
@@ -504,17 +466,16 @@ class CreateView:
     columns: tuple[Identifier, ...]
     query: Query
     text: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropView:
+class DropView(Located):
     """`DROP VIEW [IF EXISTS] views [CASCADE | RESTRICT]`."""
 
     views: tuple[TableName, ...]
     if_exists: bool
     cascade: bool
-    position: int = field(compare=False)
+    position: int
 
 
 class Commented(Enum):
@@ -531,8 +492,7 @@ class Commented(Enum):
     CONSTRAINT = "CONSTRAINT"
 
 
-@dataclass(frozen=True, slots=True)
-class CommentOn:
+class CommentOn(Located):
     """`COMMENT ON kind relation IS text`.
 
     Attributes:
@@ -545,7 +505,7 @@ class CommentOn:
     relation: TableName
     part: Identifier | None
     text: str | None
-    position: int = field(compare=False)
+    position: int
 
 
 SchemaChange: TypeAlias = (

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from mynode.sql.syntax.ast.changes import Delete, Insert, Merge, Update, WithChanges
@@ -10,6 +9,7 @@ from mynode.sql.syntax.ast.copying import Copy
 from mynode.sql.syntax.ast.cursors import CloseCursor, DeclareCursor, Fetch
 from mynode.sql.syntax.ast.explain import ExplainOptions
 from mynode.sql.syntax.ast.expressions import Expression, TableName, TypeName
+from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import Query
 from mynode.sql.syntax.ast.roles import AccessChange
 from mynode.sql.syntax.ast.schema import SchemaChange
@@ -17,52 +17,46 @@ from mynode.sql.syntax.ast.schema import SchemaChange
 # --- transactions ---------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class Begin:
+class Begin(Located):
     """`BEGIN [modes]` or `START TRANSACTION [modes]`. Only the mode READ ONLY has an effect."""
 
     is_read_only: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Commit:
+class Commit(Located):
     """`COMMIT [AND CHAIN]` or `END [AND CHAIN]`. With `chains`, the next transaction begins at once."""
 
-    position: int = field(compare=False)
+    position: int
     chains: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Rollback:
+class Rollback(Located):
     """`ROLLBACK [AND CHAIN]` or `ABORT [AND CHAIN]`."""
 
-    position: int = field(compare=False)
+    position: int
     chains: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Savepoint:
+class Savepoint(Located):
     """`SAVEPOINT name`."""
 
     name: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class RollbackTo:
+class RollbackTo(Located):
     """`ROLLBACK TO [SAVEPOINT] name`."""
 
     name: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Release:
+class Release(Located):
     """`RELEASE [SAVEPOINT] name`."""
 
     name: str
-    position: int = field(compare=False)
+    position: int
 
 
 TransactionControl: TypeAlias = Begin | Commit | Rollback | Savepoint | RollbackTo | Release
@@ -72,25 +66,22 @@ TransactionControl: TypeAlias = Begin | Commit | Rollback | Savepoint | Rollback
 DataStatement: TypeAlias = Query | Insert | Update | Delete | Merge | WithChanges
 
 
-@dataclass(frozen=True, slots=True)
-class Explain:
+class Explain(Located):
     """`EXPLAIN [options] statement`. EXPLAIN EXECUTE is an `Execute`."""
 
     statement: DataStatement | SchemaChange
     options: ExplainOptions
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ExplainTrace:
+class ExplainTrace(Located):
     """`EXPLAIN (ANALYZE, TRACE) statement`. `text` is the inner statement's text."""
 
     text: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Prepare:
+class Prepare(Located):
     """`PREPARE name [(types)] AS statement`.
 
     Attributes:
@@ -102,11 +93,10 @@ class Prepare:
     types: tuple[TypeName, ...]
     statement: DataStatement
     text: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Execute:
+class Execute(Located):
     """`[EXPLAIN [options]] EXECUTE name [(arguments)]`.
 
     Attributes:
@@ -115,23 +105,21 @@ class Execute:
 
     name: str
     arguments: tuple[Expression, ...]
-    position: int = field(compare=False)
+    position: int
     explained: ExplainOptions | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Deallocate:
+class Deallocate(Located):
     """`DEALLOCATE [PREPARE] name | ALL`. The name is None for ALL."""
 
     name: str | None
-    position: int = field(compare=False)
+    position: int
 
 
 # --- settings -------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class SetVariable:
+class SetVariable(Located):
     """`SET [SESSION | LOCAL] name {TO | =} values`, or `RESET name | ALL`.
 
     Attributes:
@@ -143,79 +131,70 @@ class SetVariable:
     name: str | None
     values: tuple[str, ...] | None
     local: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class AlterSystem:
+class AlterSystem(Located):
     """`ALTER SYSTEM SET name {TO | =} values`, or `ALTER SYSTEM RESET name`: a `SetVariable` for the whole cluster."""
 
     name: str
     values: tuple[str, ...] | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Show:
+class Show(Located):
     """`SHOW name | ALL`. The name is None for ALL."""
 
     name: str | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ShowTables:
+class ShowTables(Located):
     """`SHOW TABLES`."""
 
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ShowColumns:
+class ShowColumns(Located):
     """`SHOW COLUMNS FROM table`."""
 
     table: TableName
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class ShowIndexes:
+class ShowIndexes(Located):
     """`SHOW INDEXES FROM table`."""
 
     table: TableName
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Discard:
+class Discard(Located):
     """`DISCARD ALL | PLANS | SEQUENCES | TEMP`."""
 
     what: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Unlisten:
+class Unlisten(Located):
     """`UNLISTEN * | channel`. It has no effect, because LISTEN is not supported."""
 
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class CreateDatabase:
+class CreateDatabase(Located):
     """`CREATE DATABASE name`. The parser rejects options that would have an effect."""
 
     name: str
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class DropDatabase:
+class DropDatabase(Located):
     """`DROP DATABASE [IF EXISTS] name`."""
 
     name: str
     if_exists: bool
-    position: int = field(compare=False)
+    position: int
 
 
 DatabaseControl: TypeAlias = CreateDatabase | DropDatabase
@@ -227,22 +206,20 @@ SessionControl: TypeAlias = StateControl | CursorControl | ExplainTrace
 """Statements that the session executes itself, without a plan."""
 
 
-@dataclass(frozen=True, slots=True)
-class SetConstraints:
+class SetConstraints(Located):
     """`SET CONSTRAINTS {ALL | names} {DEFERRED | IMMEDIATE}`. `names` is None for ALL."""
 
     names: tuple[str, ...] | None
     deferred: bool
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Maintain:
+class Maintain(Located):
     """`VACUUM [tables]` or `ANALYZE [tables]`. `command` is the first word. Neither has an effect."""
 
     command: str
     tables: tuple[TableName, ...]
-    position: int = field(compare=False)
+    position: int
 
 
 Statement: TypeAlias = (

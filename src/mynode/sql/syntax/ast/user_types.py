@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from mynode.base.frozen import Frozen
 
 
-@dataclass(frozen=True, slots=True)
-class AddLabel:
+class AddLabel(Frozen):
     """`ADD VALUE [IF NOT EXISTS] label [BEFORE | AFTER neighbour]`."""
 
     label: str
@@ -15,8 +14,7 @@ class AddLabel:
     is_before: bool
 
 
-@dataclass(frozen=True, slots=True)
-class RenameLabel:
+class RenameLabel(Frozen):
     """`RENAME VALUE old TO new`."""
 
     old: str

@@ -9,7 +9,7 @@ def parts(node: object) -> Sequence[object]:
     """The attributes of a node, or the items of a tuple; nothing for other values, such as texts."""
     if isinstance(node, tuple):
         return node
-    return [getattr(node, name) for name in getattr(type(node), "__slots__", ())]
+    return [getattr(node, name) for name in getattr(type(node), "__match_args__", ())]
 
 
 def walk(tree: object) -> Iterator[object]:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING
+
+from mynode.base.frozen import Frozen
+from mynode.sql.syntax.ast.node import Located
 
 if TYPE_CHECKING:
     from mynode.sql.syntax.ast.expressions import Expression, Identifier
@@ -38,39 +40,35 @@ class Exclusion(Enum):
     TIES = "TIES"
 
 
-@dataclass(frozen=True, slots=True)
-class FrameBound:
+class FrameBound(Located):
     """`UNBOUNDED PRECEDING`, `offset PRECEDING`, `CURRENT ROW` and the like. Only BEFORE and AFTER have an offset."""
 
     edge: FrameEdge
     offset: Expression | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Frame:
+class Frame(Located):
     """`{ROWS | RANGE | GROUPS} BETWEEN start AND end [EXCLUDE exclusion]`."""
 
     mode: FrameMode
     start: FrameBound
     end: FrameBound
     exclusion: Exclusion
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class Window:
+class Window(Located):
     """`([base] [PARTITION BY ...] [ORDER BY ...] [frame])`. `base` names a window that this one refines."""
 
     base: Identifier | None
     partition_by: tuple[Expression, ...]
     order_by: tuple[OrderItem, ...]
     frame: Frame | None
-    position: int = field(compare=False)
+    position: int
 
 
-@dataclass(frozen=True, slots=True)
-class NamedWindow:
+class NamedWindow(Frozen):
     """`name AS window` in the WINDOW clause of a SELECT."""
 
     name: Identifier

@@ -38,9 +38,7 @@ import builtins
 from dataclasses import dataclass
 
 import betterproto2
-from google.protobuf.descriptor import Descriptor, EnumDescriptor
 
-from ...google_proto_descriptor_pool import default_google_proto_descriptor_pool
 from ...message_pool import default_message_pool
 
 _COMPILER_VERSION = "0.10.1"
@@ -48,11 +46,6 @@ betterproto2.check_compiler_version(_COMPILER_VERSION)
 
 
 class Role(betterproto2.Enum):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> EnumDescriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.enum_types_by_name["Role"]
-
     UNSPECIFIED = 0
 
     FOLLOWER = 1
@@ -90,11 +83,6 @@ class Role(betterproto2.Enum):
 
 @dataclass(eq=False, repr=False)
 class AddMemberRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["AddMemberRequest"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
     """
     An id that no node of this cluster has ever had.
@@ -111,11 +99,6 @@ default_message_pool.register_message("mynode.v1", "AddMemberRequest", AddMember
 
 @dataclass(eq=False, repr=False)
 class BackupPart(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["BackupPart"]
-
     cluster_id: "str" = betterproto2.field(1, betterproto2.TYPE_STRING)
     """
     In the first message only: what is copied, the number of records, and the time in ms since 1970.
@@ -138,11 +121,6 @@ default_message_pool.register_message("mynode.v1", "BackupPart", BackupPart)
 
 @dataclass(eq=False, repr=False)
 class BackupRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["BackupRequest"]
-
     cluster_id: "str" = betterproto2.field(1, betterproto2.TYPE_STRING)
     """
     In the first message, for an incremental backup only: the cluster and the version of the last backup.
@@ -168,11 +146,6 @@ default_message_pool.register_message("mynode.v1", "BackupRequest", BackupReques
 
 @dataclass(eq=False, repr=False)
 class Column(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_SQL_PROTO_DESCRIPTOR.message_types_by_name["Column"]
-
     name: "str" = betterproto2.field(1, betterproto2.TYPE_STRING)
 
     type: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
@@ -190,11 +163,6 @@ class ErrorDetail(betterproto2.Message):
     The error of a failed call, in the `details` of its status (google.rpc.Status in grpc-status-details-bin).
     The trailing metadata has the same: `sqlstate`, `sql-position`, `sql-hint`, `sql-detail`, `sql-retryable`.
     """
-
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_ERRORS_PROTO_DESCRIPTOR.message_types_by_name["ErrorDetail"]
 
     sqlstate: "str" = betterproto2.field(1, betterproto2.TYPE_STRING)
     """
@@ -227,11 +195,6 @@ default_message_pool.register_message("mynode.v1", "ErrorDetail", ErrorDetail)
 
 @dataclass(eq=False, repr=False)
 class ExecuteRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_SQL_PROTO_DESCRIPTOR.message_types_by_name["ExecuteRequest"]
-
     sql: "str" = betterproto2.field(1, betterproto2.TYPE_STRING)
 
     parameters: "list[Value]" = betterproto2.field(2, betterproto2.TYPE_MESSAGE, repeated=True)
@@ -265,11 +228,6 @@ default_message_pool.register_message("mynode.v1", "ExecuteRequest", ExecuteRequ
 
 @dataclass(eq=False, repr=False)
 class ExecuteResponse(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_SQL_PROTO_DESCRIPTOR.message_types_by_name["ExecuteResponse"]
-
     columns: "list[Column]" = betterproto2.field(1, betterproto2.TYPE_MESSAGE, repeated=True)
 
     rows: "list[Row]" = betterproto2.field(2, betterproto2.TYPE_MESSAGE, repeated=True)
@@ -295,11 +253,6 @@ default_message_pool.register_message("mynode.v1", "ExecuteResponse", ExecuteRes
 
 @dataclass(eq=False, repr=False)
 class GreetRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["GreetRequest"]
-
     asked: "bytes" = betterproto2.field(1, betterproto2.TYPE_BYTES)
     """
     32 random bytes.
@@ -311,11 +264,6 @@ default_message_pool.register_message("mynode.v1", "GreetRequest", GreetRequest)
 
 @dataclass(eq=False, repr=False)
 class GreetResponse(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["GreetResponse"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
     cluster_id: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
@@ -336,11 +284,6 @@ default_message_pool.register_message("mynode.v1", "GreetResponse", GreetRespons
 
 @dataclass(eq=False, repr=False)
 class ListMembersRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["ListMembersRequest"]
-
     pass
 
 
@@ -349,11 +292,6 @@ default_message_pool.register_message("mynode.v1", "ListMembersRequest", ListMem
 
 @dataclass(eq=False, repr=False)
 class Member(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["Member"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
     address: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
@@ -376,11 +314,6 @@ default_message_pool.register_message("mynode.v1", "Member", Member)
 
 @dataclass(eq=False, repr=False)
 class MembersResponse(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["MembersResponse"]
-
     members: "list[Member]" = betterproto2.field(1, betterproto2.TYPE_MESSAGE, repeated=True)
 
     removed: "list[int]" = betterproto2.field(2, betterproto2.TYPE_UINT32, repeated=True)
@@ -399,11 +332,6 @@ class PeerFrame(betterproto2.Message):
     """
     The first frame names the sender and has no batch. All later frames have only a batch, from the same sender.
     """
-
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_RAFT_PROTO_DESCRIPTOR.message_types_by_name["PeerFrame"]
 
     sender: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
     """
@@ -447,11 +375,6 @@ class PeerStatus(betterproto2.Message):
     What a node knows about another node. Only a leader knows `match_index`, `lag_entries` and `state`.
     """
 
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["PeerStatus"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
     address: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
@@ -479,11 +402,6 @@ default_message_pool.register_message("mynode.v1", "PeerStatus", PeerStatus)
 
 @dataclass(eq=False, repr=False)
 class PromoteMemberRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["PromoteMemberRequest"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
 
@@ -492,11 +410,6 @@ default_message_pool.register_message("mynode.v1", "PromoteMemberRequest", Promo
 
 @dataclass(eq=False, repr=False)
 class RemoveMemberRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["RemoveMemberRequest"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
 
@@ -505,11 +418,6 @@ default_message_pool.register_message("mynode.v1", "RemoveMemberRequest", Remove
 
 @dataclass(eq=False, repr=False)
 class Row(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_SQL_PROTO_DESCRIPTOR.message_types_by_name["Row"]
-
     values: "list[Value]" = betterproto2.field(1, betterproto2.TYPE_MESSAGE, repeated=True)
 
 
@@ -518,11 +426,6 @@ default_message_pool.register_message("mynode.v1", "Row", Row)
 
 @dataclass(eq=False, repr=False)
 class SentMessages(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["SentMessages"]
-
     to: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
     kind: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
@@ -538,11 +441,6 @@ default_message_pool.register_message("mynode.v1", "SentMessages", SentMessages)
 
 @dataclass(eq=False, repr=False)
 class SessionFrame(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_SQL_PROTO_DESCRIPTOR.message_types_by_name["SessionFrame"]
-
     batch: "bytes" = betterproto2.field(1, betterproto2.TYPE_BYTES)
     """
     A msgpack array of requests, or of replies; mynode/rpc/session_codec.py has the layout.
@@ -562,11 +460,6 @@ default_message_pool.register_message("mynode.v1", "SessionFrame", SessionFrame)
 
 @dataclass(eq=False, repr=False)
 class StatusRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["StatusRequest"]
-
     pass
 
 
@@ -575,11 +468,6 @@ default_message_pool.register_message("mynode.v1", "StatusRequest", StatusReques
 
 @dataclass(eq=False, repr=False)
 class StatusResponse(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["StatusResponse"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
 
     cluster_id: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
@@ -648,11 +536,6 @@ default_message_pool.register_message("mynode.v1", "StatusResponse", StatusRespo
 
 @dataclass(eq=False, repr=False)
 class StreamResponse(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_RAFT_PROTO_DESCRIPTOR.message_types_by_name["StreamResponse"]
-
     pass
 
 
@@ -661,11 +544,6 @@ default_message_pool.register_message("mynode.v1", "StreamResponse", StreamRespo
 
 @dataclass(eq=False, repr=False)
 class TransferLeadershipRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["TransferLeadershipRequest"]
-
     node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
     """
     0 chooses the most up-to-date voter.
@@ -677,11 +555,6 @@ default_message_pool.register_message("mynode.v1", "TransferLeadershipRequest", 
 
 @dataclass(eq=False, repr=False)
 class TransferLeadershipResponse(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["TransferLeadershipResponse"]
-
     leader_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
     """
     The new leader.
@@ -701,11 +574,6 @@ class Value(betterproto2.Message):
         - kind:
     """
 
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_SQL_PROTO_DESCRIPTOR.message_types_by_name["Value"]
-
     null: "bool | None" = betterproto2.field(1, betterproto2.TYPE_BOOL, optional=True, group="kind")
 
     boolean: "bool | None" = betterproto2.field(2, betterproto2.TYPE_BOOL, optional=True, group="kind")
@@ -724,11 +592,6 @@ default_message_pool.register_message("mynode.v1", "Value", Value)
 
 @dataclass(eq=False, repr=False)
 class WatchReport(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["WatchReport"]
-
     status: "StatusResponse | None" = betterproto2.field(1, betterproto2.TYPE_MESSAGE, optional=True)
 
     sent: "list[SentMessages]" = betterproto2.field(2, betterproto2.TYPE_MESSAGE, repeated=True)
@@ -758,26 +621,7 @@ default_message_pool.register_message("mynode.v1", "WatchReport", WatchReport)
 
 @dataclass(eq=False, repr=False)
 class WatchRequest(betterproto2.Message):
-    @betterproto2.staticproperty
-    @staticmethod
-    def DESCRIPTOR() -> Descriptor:
-        return MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR.message_types_by_name["WatchRequest"]
-
     pass
 
 
 default_message_pool.register_message("mynode.v1", "WatchRequest", WatchRequest)
-
-
-MYNODE_V1_CLUSTER_PROTO_DESCRIPTOR = default_google_proto_descriptor_pool.AddSerializedFile(
-    b'\n\x17mynode/v1/cluster.proto\x12\tmynode.v1"\x82\x01\n\rBackupRequest\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n\x05since\x18\x02 \x01(\x04R\x05since\x12\x12\n\x04lows\x18\x03 \x03(\x0cR\x04lows\x12\x16\n\x06counts\x18\x04 \x03(\x04R\x06counts\x12\x10\n\x03end\x18\x05 \x01(\x0cR\x03end"\x8e\x01\n\nBackupPart\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n\x07version\x18\x02 \x01(\x04R\x07version\x12\x18\n\x07records\x18\x03 \x01(\x04R\x07records\x12\x17\n\x07time_ms\x18\x04 \x01(\x04R\x06timeMs\x12\x14\n\x05block\x18\x05 \x01(\x0cR\x05block"$\n\x0cGreetRequest\x12\x14\n\x05asked\x18\x01 \x01(\x0cR\x05asked"y\n\rGreetResponse\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId\x12\x1d\n\ncluster_id\x18\x02 \x01(\tR\tclusterId\x12\x1a\n\x08answered\x18\x03 \x01(\x0cR\x08answered\x12\x14\n\x05proof\x18\x04 \x01(\tR\x05proof"\x0f\n\rStatusRequest"\xf9\x04\n\x0eStatusResponse\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId\x12\x1d\n\ncluster_id\x18\x02 \x01(\tR\tclusterId\x12\x18\n\x07version\x18\x03 \x01(\tR\x07version\x12#\n\x04role\x18\x04 \x01(\x0e2\x0f.mynode.v1.RoleR\x04role\x12\x12\n\x04term\x18\x05 \x01(\x04R\x04term\x12\x1b\n\tleader_id\x18\x06 \x01(\rR\x08leaderId\x12%\n\x0eleader_address\x18\x07 \x01(\tR\rleaderAddress\x12!\n\x0ccommit_index\x18\x08 \x01(\x04R\x0bcommitIndex\x12#\n\rapplied_index\x18\t \x01(\x04R\x0cappliedIndex\x12&\n\x0ffirst_log_index\x18\n \x01(\x04R\rfirstLogIndex\x12$\n\x0elast_log_index\x18\x0b \x01(\x04R\x0clastLogIndex\x12\x1b\n\tlog_bytes\x18\x0c \x01(\x04R\x08logBytes\x12!\n\x0ctree_records\x18\r \x01(\x04R\x0btreeRecords\x12\x1a\n\x08sessions\x18\x0e \x01(\rR\x08sessions\x12\x1b\n\tuptime_ms\x18\x0f \x01(\x04R\x08uptimeMs\x12+\n\x05peers\x18\x10 \x03(\x0b2\x15.mynode.v1.PeerStatusR\x05peers\x12\x1b\n\tdisk_full\x18\x11 \x01(\x08R\x08diskFull\x12\x1a\n\x08troubles\x18\x12 \x03(\tR\x08troubles\x12#\n\rdurable_index\x18\x13 \x01(\x04R\x0cdurableIndex"\x0e\n\x0cWatchRequest"\xf8\x01\n\x0bWatchReport\x121\n\x06status\x18\x01 \x01(\x0b2\x19.mynode.v1.StatusResponseR\x06status\x12+\n\x04sent\x18\x02 \x03(\x0b2\x17.mynode.v1.SentMessagesR\x04sent\x12\x1e\n\nstatements\x18\x03 \x01(\x04R\nstatements\x12\x1f\n\x0bstatement_s\x18\x04 \x01(\x01R\nstatementS\x12\x14\n\x05syncs\x18\x05 \x01(\x04R\x05syncs\x12\x15\n\x06sync_s\x18\x06 \x01(\x01R\x05syncS\x12\x1b\n\thas_lease\x18\x07 \x01(\x08R\x08hasLease"H\n\x0cSentMessages\x12\x0e\n\x02to\x18\x01 \x01(\rR\x02to\x12\x12\n\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n\x05count\x18\x03 \x01(\rR\x05count"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\rR\x08leaderId"\x14\n\x12ListMembersRequest"E\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId\x12\x18\n\x07address\x18\x02 \x01(\tR\x07address"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId"w\n\x0fMembersResponse\x12+\n\x07members\x18\x01 \x03(\x0b2\x11.mynode.v1.MemberR\x07members\x12\x18\n\x07removed\x18\x02 \x03(\rR\x07removed\x12\x1d\n\ncluster_id\x18\x03 \x01(\tR\tclusterId"\xa9\x01\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId\x12\x18\n\x07address\x18\x02 \x01(\tR\x07address\x12\x19\n\x08is_voter\x18\x03 \x01(\x08R\x07isVoter\x12\x1b\n\tis_leader\x18\x04 \x01(\x08R\x08isLeader\x12$\n\x0blag_entries\x18\x05 \x01(\x04H\x00R\nlagEntries\x88\x01\x01B\x0e\n\x0c_lag_entries"\xd2\x01\n\nPeerStatus\x12\x17\n\x07node_id\x18\x01 \x01(\rR\x06nodeId\x12\x18\n\x07address\x18\x02 \x01(\tR\x07address\x12\x1f\n\x0bmatch_index\x18\x03 \x01(\x04R\nmatchIndex\x12\x1f\n\x0blag_entries\x18\x04 \x01(\x04R\nlagEntries\x12\x14\n\x05state\x18\x05 \x01(\tR\x05state\x12\'\n\rlast_heard_ms\x18\x06 \x01(\x04H\x00R\x0blastHeardMs\x88\x01\x01B\x10\n\x0e_last_heard_ms*|\n\x04Role\x12\x12\n\x10ROLE_UNSPECIFIED\x12\x11\n\rROLE_FOLLOWER\x10\x01\x12\x16\n\x12ROLE_PRE_CANDIDATE\x10\x02\x12\x12\n\x0eROLE_CANDIDATE\x10\x03\x12\x0f\n\x0bROLE_LEADER\x10\x04\x12\x10\n\x0cROLE_LEARNER\x10\x052\x93\x05\n\x0eClusterService\x12:\n\x05Greet\x12\x17.mynode.v1.GreetRequest\x1a\x18.mynode.v1.GreetResponse\x12=\n\x06Status\x12\x18.mynode.v1.StatusRequest\x1a\x19.mynode.v1.StatusResponse\x12:\n\x05Watch\x12\x17.mynode.v1.WatchRequest\x1a\x16.mynode.v1.WatchReport0\x01\x12a\n\x12TransferLeadership\x12$.mynode.v1.TransferLeadershipRequest\x1a%.mynode.v1.TransferLeadershipResponse\x12H\n\x0bListMembers\x12\x1d.mynode.v1.ListMembersRequest\x1a\x1a.mynode.v1.MembersResponse\x12D\n\tAddMember\x12\x1b.mynode.v1.AddMemberRequest\x1a\x1a.mynode.v1.MembersResponse\x12L\n\rPromoteMember\x12\x1f.mynode.v1.PromoteMemberRequest\x1a\x1a.mynode.v1.MembersResponse\x12J\n\x0cRemoveMember\x12\x1e.mynode.v1.RemoveMemberRequest\x1a\x1a.mynode.v1.MembersResponse\x12=\n\x06Backup\x12\x18.mynode.v1.BackupRequest\x1a\x15.mynode.v1.BackupPart(\x010\x01b\x06proto3'
-)
-MYNODE_V1_ERRORS_PROTO_DESCRIPTOR = default_google_proto_descriptor_pool.AddSerializedFile(
-    b'\n\x16mynode/v1/errors.proto\x12\tmynode.v1"\x8f\x01\n\x0bErrorDetail\x12\x1a\n\x08sqlstate\x18\x01 \x01(\tR\x08sqlstate\x12\x1a\n\x08position\x18\x02 \x01(\rR\x08position\x12\x12\n\x04hint\x18\x03 \x01(\tR\x04hint\x12\x16\n\x06detail\x18\x04 \x01(\tR\x06detail\x12\x1c\n\tretryable\x18\x05 \x01(\x08R\tretryableb\x06proto3'
-)
-MYNODE_V1_RAFT_PROTO_DESCRIPTOR = default_google_proto_descriptor_pool.AddSerializedFile(
-    b'\n\x14mynode/v1/raft.proto\x12\tmynode.v1"\x88\x02\n\tPeerFrame\x12\x16\n\x06sender\x18\x01 \x01(\rR\x06sender\x12\x1a\n\x08receiver\x18\x02 \x01(\rR\x08receiver\x12\x1d\n\ncluster_id\x18\x03 \x01(\tR\tclusterId\x12\x14\n\x05batch\x18\x04 \x01(\x0cR\x05batch\x12\x18\n\x07address\x18\x05 \x01(\tR\x07address\x12-\n\x12sender_incarnation\x18\x06 \x01(\tR\x11senderIncarnation\x121\n\x14receiver_incarnation\x18\x07 \x01(\tR\x13receiverIncarnation\x12\x16\n\x06format\x18\x08 \x01(\rR\x06format"\x10\n\x0eStreamResponse2J\n\x0bRaftService\x12;\n\x06Stream\x12\x14.mynode.v1.PeerFrame\x1a\x19.mynode.v1.StreamResponse(\x01b\x06proto3'
-)
-MYNODE_V1_SQL_PROTO_DESCRIPTOR = default_google_proto_descriptor_pool.AddSerializedFile(
-    b'\n\x13mynode/v1/sql.proto\x12\tmynode.v1"\xa1\x01\n\x05Value\x12\x14\n\x04null\x18\x01 \x01(\x08H\x00R\x04null\x12\x1a\n\x07boolean\x18\x02 \x01(\x08H\x00R\x07boolean\x12\x1a\n\x07integer\x18\x03 \x01(\x03H\x00R\x07integer\x12\x16\n\x05float\x18\x04 \x01(\x01H\x00R\x05float\x12\x14\n\x04text\x18\x05 \x01(\tH\x00R\x04text\x12\x14\n\x04blob\x18\x06 \x01(\x0cH\x00R\x04blobB\x06\n\x04kind"\xdf\x01\n\x0eExecuteRequest\x12\x10\n\x03sql\x18\x01 \x01(\tR\x03sql\x120\n\nparameters\x18\x02 \x03(\x0b2\x10.mynode.v1.ValueR\nparameters\x12\x1d\n\ntimeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12\x1d\n\nsession_id\x18\x04 \x01(\x0cR\tsessionId\x12\x1a\n\x08sequence\x18\x05 \x01(\x04R\x08sequence\x12\x19\n\x08is_retry\x18\x06 \x01(\x08R\x07isRetry\x12\x14\n\x05floor\x18\x07 \x01(\x04R\x05floor"0\n\x06Column\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04type\x18\x02 \x01(\tR\x04type"/\n\x03Row\x12(\n\x06values\x18\x01 \x03(\x0b2\x10.mynode.v1.ValueR\x06values"\xc2\x01\n\x0fExecuteResponse\x12+\n\x07columns\x18\x01 \x03(\x0b2\x11.mynode.v1.ColumnR\x07columns\x12"\n\x04rows\x18\x02 \x03(\x0b2\x0e.mynode.v1.RowR\x04rows\x12\x1f\n\x0bcommand_tag\x18\x03 \x01(\tR\ncommandTag\x12#\n\rrows_affected\x18\x04 \x01(\x03R\x0crowsAffected\x12\x18\n\x07version\x18\x05 \x01(\x04R\x07version"c\n\x0cSessionFrame\x12\x14\n\x05batch\x18\x01 \x01(\x0cR\x05batch\x12\x18\n\x07members\x18\x02 \x03(\tR\x07members\x12#\n\rmembers_index\x18\x03 \x01(\x04R\x0cmembersIndex2\x8f\x01\n\nSqlService\x12@\n\x07Execute\x12\x19.mynode.v1.ExecuteRequest\x1a\x1a.mynode.v1.ExecuteResponse\x12?\n\x07Session\x12\x17.mynode.v1.SessionFrame\x1a\x17.mynode.v1.SessionFrame(\x010\x01b\x06proto3'
-)

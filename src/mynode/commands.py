@@ -1,0 +1,447 @@
+"""The subcommands of `mynode`, with their options and help. The packages that they import do the work."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Callable, Mapping
+from getpass import getpass
+from inspect import Parameter
+from pathlib import Path
+from typing import Annotated, Literal, TypeAlias
+from urllib.parse import urlencode
+
+import typer
+
+from mynode import __version__, servers
+from mynode.base.errors import ConfigError
+
+DEFAULT_ADDRESSES = ",".join(f"127.0.0.1:{port}" for port in range(9601, 9606))
+OutputFormat: TypeAlias = Literal["table", "csv", "json", "markdown"]
+
+app = typer.Typer(
+    no_args_is_help=True,
+    add_completion=False,
+    pretty_exceptions_enable=False,
+    context_settings={"help_option_names": ["-h", "--help"]},
+)
+
+
+def _show_version(wanted: bool) -> None:
+    if wanted:
+        typer.echo(f"mynode {__version__}")
+        raise typer.Exit
+
+
+@app.callback()
+def options(
+    version: Annotated[
+        bool, typer.Option("--version", callback=_show_version, is_eager=True, help="Show the version and exit.")
+    ] = False,
+) -> None:
+    """MyNode, a distributed SQL database."""
+
+
+@app.command()
+def node(
+    config: Annotated[
+        Path | None,
+        typer.Option(help="TOML file. Every key can also be set in the environment, as MYNODE_<KEY>."),
+    ] = None,
+    follow_stdin: Annotated[
+        bool,
+        typer.Option("--follow-stdin", help="Stop when standard input ends, so that no node outlives its launcher."),
+    ] = False,
+) -> None:
+    """Run one node, until SIGTERM or Ctrl-C."""
+    servers.node(config, follow_stdin=follow_stdin)
+
+
+_Addresses: TypeAlias = Annotated[
+    list[str] | None,
+    typer.Argument(metavar="HOST:PORT", help="The nodes; by default 127.0.0.1:9601 to :9605.", show_default=False),
+]
+
+
+_TokenFile: TypeAlias = Annotated[
+    Path, typer.Option(envvar="MYNODE_CLUSTER_TOKEN_FILE", help="The file with the cluster's token.")
+]
+DEFAULT_TOKEN_FILE = Path("data/cluster-token")
+
+_ACCESS: Mapping[str, object] = {
+    "ca": Annotated[Path | None, typer.Option(envvar="MYNODE_CA", help="The CA's certificate, for encryption.")],
+    "cert": Annotated[Path | None, typer.Option(envvar="MYNODE_CERT", help="Your own certificate.")],
+    "key": Annotated[Path | None, typer.Option(envvar="MYNODE_KEY", help="The private key of your certificate.")],
+    "user": Annotated[str | None, typer.Option("--user", "-U", envvar="MYNODE_USER", help="The user name.")],
+    "password": Annotated[
+        bool, typer.Option("--password", "-W", help="Ask for the password, if it is not in MYNODE_PASSWORD.")
+    ],
+}
+
+
+def _with_access(command: Callable[..., None]) -> Callable[..., None]:
+    """Give a command the options of `_ACCESS`. It finds them in `addresses`, as `mynode.base.access` describes."""
+    signature = inspect.signature(command, eval_str=True)
+    options = [
+        Parameter(name, Parameter.KEYWORD_ONLY, default=False if name == "password" else None, annotation=_ACCESS[name])
+        for name in _ACCESS
+    ]
+
+    @functools.wraps(command)
+    def run(*, addresses: list[str] | None, **given: object) -> None:
+        access = {name: str(value) for name in _ACCESS if (value := given.pop(name))}
+        if "password" in access:
+            access["password"] = getpass()
+        if access and not given.get("embedded"):
+            addresses = [f"{_joined(addresses)}?{urlencode(access)}"]
+        command(addresses=addresses, **given)
+
+    parameters = [each.replace(kind=Parameter.KEYWORD_ONLY) for each in signature.parameters.values()]
+    vars(run)["__signature__"] = signature.replace(parameters=[*parameters, *options])
+    return run
+
+
+@app.command()
+def cluster(
+    nodes: Annotated[int, typer.Option(help="Number of nodes; an odd number is best.")] = servers.NODES,
+    base_port: Annotated[int, typer.Option(help="Port of node 1; the others use the next ones.")] = servers.BASE_PORT,
+    data_dir: Annotated[Path, typer.Option(help="Directory for the nodes' data.")] = servers.DATA_DIR,
+) -> None:
+    """Run a cluster on this machine, with one process per node, until SIGTERM or Ctrl-C."""
+    servers.cluster(nodes, base_port, data_dir)
+
+
+@app.command()
+@_with_access
+def console(
+    addresses: _Addresses = None,
+    port: Annotated[int, typer.Option(min=1, max=65_535, help="Local port of the web page.")] = 9600,
+) -> None:
+    """Show any running cluster on a web page: its nodes, messages, logs and statements."""
+    from mynode.console.server import run_console
+
+    run_console(_joined(addresses), port)
+
+
+@app.command()
+def fault(
+    action: Annotated[
+        Literal["kill", "pause", "resume", "restart", "cut", "delay", "fill", "heal"],
+        typer.Argument(
+            help="kill, pause, resume or restart processes; cut or delay the links between the first node and the "
+            "others; fill disks; heal everything.",
+            metavar="ACTION",
+        ),
+    ],
+    nodes: Annotated[list[int] | None, typer.Argument(metavar="NODE …", help="Ids of nodes.")] = None,
+    one_way: Annotated[
+        bool, typer.Option("--one-way", help="Only messages from the first node are lost or late.")
+    ] = False,
+    delay_ms: Annotated[int, typer.Option("--ms", help="The delay in milliseconds.")] = 100,
+    console: Annotated[str, typer.Option(help="Address of the console of `mynode cluster`.")] = "127.0.0.1:9600",
+) -> None:
+    """Break a cluster that `mynode cluster` runs on this machine, and watch what happens."""
+    from mynode.cluster.faults import Action, Fault
+    from mynode.console.fault import send_fault
+
+    raise typer.Exit(send_fault(console, Fault(Action(action), tuple(nodes or ()), one_way, delay_ms)))
+
+
+@app.command()
+@_with_access
+def sql(
+    addresses: _Addresses = None,
+    command: Annotated[str | None, typer.Option("--command", "-c", help="Run these statements and exit.")] = None,
+    file: Annotated[str | None, typer.Option("--file", "-f", help="Run the statements of a file; - is stdin.")] = None,
+    output_format: Annotated[OutputFormat, typer.Option("--format", help="Format of the results.")] = "table",
+    embedded: Annotated[
+        Path | None, typer.Option(help="Run a node in this process, with its data in this directory.")
+    ] = None,
+    keep_going: Annotated[bool, typer.Option(help="In a script, continue after a statement has failed.")] = False,
+    database: Annotated[str, typer.Option("--database", "-d", help="The database to use.")] = "mynode",
+) -> None:
+    """Open the SQL shell, or run statements from -c, -f or standard input."""
+    from mynode.shell.main import ShellOptions, run_shell
+
+    if embedded is not None and addresses:
+        raise ConfigError("--embedded cannot be combined with addresses")
+    target = _joined(addresses) if embedded is None else f"file:{embedded}"
+    options = ShellOptions(target, command, file, output_format, keep_going, database)
+    raise typer.Exit(run_shell(options))
+
+
+@app.command()
+@_with_access
+def export(
+    addresses: _Addresses = None,
+    output: Annotated[
+        Path | None, typer.Option("--output", "-o", help="The new file; for CSV, a new directory.", show_default=False)
+    ] = None,
+    output_format: Annotated[
+        Literal["sql", "csv"], typer.Option("--format", help="SQL for psql and `mynode sql`, or a CSV file per table.")
+    ] = "sql",
+    embedded: Annotated[
+        Path | None, typer.Option(help="Export this data directory with a node in this process.", show_default=False)
+    ] = None,
+    database: Annotated[str, typer.Option("--database", "-d", help="The database to export.")] = "mynode",
+) -> None:
+    """Export a consistent snapshot of a database as SQL or CSV."""
+    from mynode.shell.export import export as export_database
+
+    target = _joined(addresses) if embedded is None else f"file:{embedded}"
+    raise typer.Exit(export_database(target, database, output, output_format))
+
+
+@app.command()
+@_with_access
+def status(
+    addresses: _Addresses = None,
+    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+) -> None:
+    """Show the status of every node."""
+    from mynode.cluster.report import show_status
+
+    raise typer.Exit(show_status(_joined(addresses), as_json=output_format == "json"))
+
+
+@app.command("transfer-leader")
+@_with_access
+def transfer_leader(
+    node: Annotated[int, typer.Argument(help="Id of the new leader.")],
+    addresses: _Addresses = None,
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
+) -> None:
+    """Hand leadership over to another node."""
+    from mynode.cluster.operations import transfer_leader as transfer
+
+    raise typer.Exit(transfer(_joined(addresses), node, cluster_token_file))
+
+
+members_app = typer.Typer(no_args_is_help=True, help="List, add and remove members of the cluster.")
+app.add_typer(members_app, name="members")
+
+
+@members_app.command("list")
+@_with_access
+def members_list(
+    addresses: _Addresses = None,
+    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+) -> None:
+    """List the cluster's members, as the leader knows them."""
+    from mynode.cluster.members import list_members
+
+    raise typer.Exit(list_members(_joined(addresses), as_json=output_format == "json"))
+
+
+@members_app.command("add")
+@_with_access
+def members_add(
+    node: Annotated[str, typer.Argument(metavar="ID=HOST:PORT", help="The new node, which must be running.")],
+    addresses: _Addresses = None,
+    timeout: Annotated[float, typer.Option(help="Seconds to wait for the node to catch up and become a voter.")] = 600,
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
+) -> None:
+    """Add a node that was started with the setting `join`, and wait until it is a voter."""
+    from mynode.cluster.members import add_member
+
+    raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout))
+
+
+@members_app.command("remove")
+@_with_access
+def members_remove(
+    node: Annotated[int, typer.Argument(help="Id of the node. It can never be used again.")],
+    addresses: _Addresses = None,
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
+) -> None:
+    """Remove a node permanently. It stops; if it leads, it hands over first."""
+    from mynode.cluster.members import remove_member
+
+    raise typer.Exit(remove_member(_joined(addresses), node, cluster_token_file))
+
+
+certs_app = typer.Typer(no_args_is_help=True, help="Create certificates, for encrypted connections.")
+app.add_typer(certs_app, name="certs")
+_Certificates: TypeAlias = Annotated[Path, typer.Option("--dir", help="Directory of the certificates and keys.")]
+_Days: TypeAlias = Annotated[int, typer.Option(min=1, help="How long the certificate is valid.")]
+_DEFAULT_CERTIFICATES = Path("certs")
+
+
+@certs_app.command("create-ca")
+def certs_create_ca(directory: _Certificates = _DEFAULT_CERTIFICATES) -> None:
+    """Create the CA that signs all certificates of a cluster. Keep ca.key secret."""
+    from mynode.cluster.certificates import create_ca
+
+    raise typer.Exit(create_ca(directory))
+
+
+@certs_app.command("create-node")
+def certs_create_node(
+    node: Annotated[int, typer.Argument(min=1, help="Id of the node.")],
+    hosts: Annotated[list[str], typer.Argument(metavar="HOST", help="Names and IP addresses of the node.")],
+    directory: _Certificates = _DEFAULT_CERTIFICATES,
+    days: _Days = 365,
+) -> None:
+    """Create the certificate of a node, or renew it."""
+    from mynode.cluster.certificates import create_node
+
+    raise typer.Exit(create_node(directory, node, hosts, days))
+
+
+@certs_app.command("create-client")
+def certs_create_client(
+    user: Annotated[str, typer.Argument(help="Name of the user.")],
+    directory: _Certificates = _DEFAULT_CERTIFICATES,
+    days: _Days = 365,
+) -> None:
+    """Create the certificate of a user, or renew it."""
+    from mynode.cluster.certificates import create_client
+
+    raise typer.Exit(create_client(directory, user, days))
+
+
+@app.command()
+@_with_access
+def bench(
+    workload: Annotated[
+        str,
+        typer.Argument(
+            help="read: look up rows by primary key; write: insert single rows; increment: each worker increments one "
+            "of --rows rows; transfer: move money between two of --rows accounts, in a transaction."
+        ),
+    ],
+    addresses: _Addresses = None,
+    workers: Annotated[int, typer.Option(help="Number of concurrent workers.")] = 16,
+    seconds: Annotated[float | None, typer.Option(help="Duration; 10 by default, unless --count is given.")] = None,
+    count: Annotated[int | None, typer.Option(help="Stop after this many successful operations.")] = None,
+    rows: Annotated[
+        int | None, typer.Option(help="Number of rows; by default read 1,000, increment 1, transfer 100.")
+    ] = None,
+    output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+) -> None:
+    """Measure the speed of a running cluster, and verify its data afterwards."""
+    from mynode.bench.main import BenchOptions, run_bench
+
+    options = BenchOptions(workload, _joined(addresses), workers, rows, seconds, count, output_format == "json")
+    raise typer.Exit(run_bench(options))
+
+
+@app.command()
+def simulate(
+    seed: Annotated[int, typer.Option(help="Determines the whole run; the same seed repeats it exactly.")] = 0,
+    steps: Annotated[int, typer.Option(min=0, help="Number of faults and other disturbances.")] = 20,
+    runs: Annotated[int, typer.Option(min=1, help="Number of runs, with ascending seeds; stops at a failure.")] = 1,
+    lease_reads: Annotated[bool, typer.Option("--lease-reads", help="Turn leader leases on.")] = False,
+    record: Annotated[
+        Path | None, typer.Option(help="Record the run in this file, for replay in the console.", show_default=False)
+    ] = None,
+) -> None:
+    """Run a cluster with faults in this process, in virtual time, and check that its clients saw a correct history."""
+    from mynode.testing.simulation import run_simulations
+
+    raise typer.Exit(run_simulations(seed, steps, runs, lease_reads=lease_reads, record=record))
+
+
+@app.command()
+def torture(
+    seconds: Annotated[float, typer.Option(min=1, help="How long to inject faults.")] = 60,
+    seed: Annotated[int, typer.Option(help="Determines the order of faults and operations.")] = 0,
+    out: Annotated[Path, typer.Option(help="Directory for the report, the histories and the logs.")] = Path("torture"),
+    fault: Annotated[
+        list[str] | None, typer.Option(help='Inject only this fault, such as "leader killed"; may be repeated.')
+    ] = None,
+    namespaces: Annotated[bool, typer.Option(help="Give each node a network namespace, if allowed to.")] = True,
+) -> None:
+    """Run five nodes, break them while clients work, and check that the clients saw a correct history."""
+    from mynode.torture.main import run_torture
+
+    raise typer.Exit(run_torture(seconds, seed, out, faults=fault or (), namespaces=namespaces))
+
+
+@app.command()
+@_with_access
+def backup(
+    file: Annotated[Path, typer.Argument(help="The new backup file.")],
+    addresses: _Addresses = None,
+    since: Annotated[
+        Path | None, typer.Option(help="The last backup: copy only what has changed since.", show_default=False)
+    ] = None,
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
+) -> None:
+    """Write a consistent backup of a running cluster to a file. Clients can keep writing."""
+    from mynode.cluster.backup import back_up
+
+    raise typer.Exit(back_up(file, _joined(addresses), since, cluster_token_file))
+
+
+_NewDirectory: TypeAlias = Annotated[
+    Path, typer.Option(help="The new cluster's directory, which must be empty or not exist.")
+]
+
+
+@app.command()
+def restore(
+    files: Annotated[
+        list[Path], typer.Argument(metavar="FULL [INCREMENT …]", help="A full backup, then its incremental backups.")
+    ],
+    data_dir: _NewDirectory,
+    nodes: Annotated[int, typer.Option(help="Number of nodes of the new cluster.")] = 5,
+    at: Annotated[
+        str | None, typer.Option(help="Restore the data as of this time, such as '2030-01-31 12:00:00+00'.")
+    ] = None,
+) -> None:
+    """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR --nodes N`."""
+    from mynode.cluster.restore import restore as restore_backups
+
+    raise typer.Exit(restore_backups(files, data_dir, nodes, at))
+
+
+@app.command()
+def recover(
+    directories: Annotated[list[Path], typer.Argument(metavar="DIR …", help="The surviving nodes' data directories.")],
+    lost: Annotated[str, typer.Option(metavar="ID,…", help="The ids of all other nodes, which are lost for good.")],
+    data_dir: _NewDirectory,
+) -> None:
+    """Create a one-node cluster from the survivors of a cluster that has lost its majority."""
+    from mynode.cluster.recover import recover as recover_cluster
+
+    raise typer.Exit(recover_cluster(directories, lost, data_dir))
+
+
+_Directory: TypeAlias = Annotated[
+    Path,
+    typer.Argument(metavar="DIR", help="Data directory of one node or of a cluster. Its nodes must be stopped."),
+]
+
+
+@app.command()
+def check(directory: _Directory) -> None:
+    """Check the files of stopped nodes, and print their sizes."""
+    from mynode.inspect.check import run_check
+
+    raise typer.Exit(run_check(directory))
+
+
+@app.command()
+def repair(directory: _Directory) -> None:
+    """Explain how to repair damaged files of stopped nodes. Changes nothing."""
+    from mynode.inspect.repair import run_repair
+
+    raise typer.Exit(run_repair(directory))
+
+
+@app.command()
+def dump(
+    directory: _Directory,
+    rows: Annotated[int, typer.Option(help="Number of rows to show from each table.")] = 5,
+    entries: Annotated[int, typer.Option(help="Number of entries to show from the end of the raft log.")] = 20,
+) -> None:
+    """Show the contents of stopped nodes' files: meta pages, tables and log entries."""
+    from mynode.inspect.dump import run_dump
+
+    raise typer.Exit(run_dump(directory, rows=rows, entries=entries))
+
+
+def _joined(addresses: list[str] | None) -> str:
+    """The addresses, separated by commas, as the client expects them."""
+    return ",".join(addresses) if addresses else DEFAULT_ADDRESSES

@@ -1,0 +1,73 @@
+"""`mynode node` and `mynode cluster`. They import as little as possible, because it stays in the memory of every node.
+
+So their usual command lines bypass typer, which takes 15 MB with pydantic and rich. Help and mistakes are left to it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from mynode.base.imports import hidden
+
+if TYPE_CHECKING:
+    from mynode.base.address import Address
+    from mynode.cluster.directory import ClusterPlan
+    from mynode.cluster.faults import Faults
+
+NODES: Final = 5
+BASE_PORT: Final = 9601
+DATA_DIR: Final = Path("data")
+_UNUSED: Final = ("pydantic", "rich")
+"""betterproto2 and structlog import these if they can."""
+
+
+def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
+    """Run one node, until a signal."""
+    with hidden(*_UNUSED):
+        from mynode.cluster.node_process import run_node_process
+        from mynode.config import load_config
+
+    run_node_process(load_config(config), follow_stdin=follow_stdin)
+
+
+def cluster(nodes: int = NODES, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
+    """Run a cluster and its console, until a signal."""
+    with hidden(*_UNUSED):
+        from mynode.cluster.local import run_local_cluster
+
+    run_local_cluster(nodes, base_port, data_dir, _serve_console)
+
+
+async def _serve_console(plan: ClusterPlan, address: Address, faults: Faults) -> None:
+    from mynode.console.server import serve_local_console  # only now, so that the forked nodes do not inherit it
+
+    await serve_local_console(plan, address, faults)
+
+
+def recognize(arguments: Sequence[str]) -> Callable[[], None] | None:
+    """The call of `node` or `cluster` that a command line asks for; None if typer must read it."""
+    words = iter(arguments)
+    command = next(words, None)
+    if command not in ("node", "cluster"):
+        return None
+    call = partial(node) if command == "node" else partial(cluster)
+    for word in words:
+        if (command, word) == ("node", "--follow-stdin"):
+            call = partial(call, follow_stdin=True)
+            continue
+        option, value = word.split("=", 1) if "=" in word else (word, next(words, ""))
+        match command, option:
+            case "node", "--config" if value:
+                call = partial(call, config=Path(value))
+            case "cluster", "--nodes" if value.isdecimal():
+                call = partial(call, nodes=int(value))
+            case "cluster", "--base-port" if value.isdecimal():
+                call = partial(call, base_port=int(value))
+            case "cluster", "--data-dir" if value:
+                call = partial(call, data_dir=Path(value))
+            case _:
+                return None
+    return call

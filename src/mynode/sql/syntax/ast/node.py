@@ -1,0 +1,29 @@
+"""The base class of the nodes that know their position in the statement."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cache
+from operator import attrgetter
+
+from mynode.base.frozen import Frozen
+
+
+class Located(Frozen):
+    """A node whose positions are ignored when it is compared or hashed."""
+
+    def __eq__(self, other: object) -> bool:
+        meaning = _meaning_of(type(self))
+        return type(other) is type(self) and meaning(self) == meaning(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(_meaning_of(type(self))(self))
+
+
+@cache
+def _meaning_of(kind: type[Located]) -> Callable[[object], object]:
+    compared = [name for name in kind.__struct_fields__ if name not in ("position", "query_position")]
+    return attrgetter("__class__", *compared)
