@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 NODES: Final = 5
 BASE_PORT: Final = 9601
 DATA_DIR: Final = Path("data")
-_UNUSED: Final = ("pydantic", "rich")
-"""betterproto2 and structlog import these if they can."""
+_UNUSED: Final = ("pydantic", "rich", "bz2", "lzma")
+"""betterproto2, structlog and shutil import these if they can."""
 
 
 def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:

@@ -28,12 +28,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from copy import copy
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache, partial
 from itertools import chain
 from typing import Final, TypeAlias
 
 from mynode.base.errors import InvariantViolation
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 from mynode.base.limits import KEPT_CATALOGS, PLAN_CACHE_ENTRIES
 from mynode.base.pausing import with_pauses
@@ -333,8 +334,7 @@ def _errors_depend_on_catalog(source: ReadView | Transaction) -> Iterator[None]:
 # --- parse ------------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class ParsedStatement:
+class ParsedStatement(Frozen):
     """A statement's text and syntax tree.
 
     Attributes:
@@ -351,8 +351,7 @@ class ParsedStatement:
     general: General | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class _FirstOfShape:
+class _FirstOfShape(Frozen):
     """Marks a shape that was seen once. Turning literals into parameters pays only from the second text on."""
 
     shape: Shape
@@ -374,8 +373,7 @@ def _is_read_only(tree: ast.Statement) -> bool:
 # --- plan, optimize, build --------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class _Planned:
+class _Planned(Frozen):
     """A compiled plan, and the conditions under which it is valid.
 
     Attributes:

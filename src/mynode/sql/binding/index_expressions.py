@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
 from datetime import UTC
 from itertools import count
 
+from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.implied_names import implied_name
@@ -21,8 +21,7 @@ from mynode.values.time_zones import session_zone, use_session_zone
 from mynode.values.types import SqlType
 
 
-@dataclass(frozen=True, slots=True)
-class BoundIndex:
+class BoundIndex(Frozen):
     """What an index contains, over the columns of its table: the value of each of its columns, and its condition."""
 
     keys: tuple[Expression, ...]

@@ -7,10 +7,11 @@ column of the source `a`; `y` must be a column of exactly one source.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from difflib import get_close_matches
 from itertools import count
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
 from mynode.relation.names import RelationKey, name_of
@@ -51,8 +52,7 @@ class ColumnIds:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class Source:
+class Source(Frozen):
     """A table, view or sub-query in FROM.
 
     Attributes:
@@ -86,8 +86,7 @@ class Source:
         return table in (self.name, self.qualified)
 
 
-@dataclass(frozen=True, slots=True)
-class Scope:
+class Scope(Frozen):
     """The sources that expressions can use, in the order of FROM.
 
     Attributes:

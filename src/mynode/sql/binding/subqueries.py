@@ -13,8 +13,9 @@ sub-query is now `Pending`. The planner then puts an `Apply`, which computes `s`
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence, Set
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.function import Function
@@ -22,16 +23,14 @@ from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, as_
 from mynode.sql.plan.parts import outer_columns
 
 
-@dataclass(frozen=True, slots=True)
-class EachRow:
+class EachRow(Frozen):
     """Marks a set-returning function in a select list. `with_subqueries` replaces it by a `FunctionRows`."""
 
     operands: tuple[Expression, ...]
     function: Function
 
 
-@dataclass(frozen=True, slots=True)
-class Pending:
+class Pending(Frozen):
     """A planned sub-query that does not have its `Apply` yet. `column` will hold its result.
 
     A function that returns rows waits in the same way, as an `EachRow`. Then `subquery` is one row without columns.

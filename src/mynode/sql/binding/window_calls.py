@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidColumnReferenceError,
@@ -40,8 +40,7 @@ if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder
 
 
-@dataclass(frozen=True, slots=True)
-class _BoundWindow:
+class _BoundWindow(Frozen):
     """A window, and its frame or None."""
 
     window: Window

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 
+from mynode.base.frozen import Frozen
 from mynode.sql.catalog.objects import CatalogObjects, Relation
 from mynode.values.types import Row
 
 
-@dataclass(frozen=True, slots=True)
-class Filling:
+class Filling(Frozen):
     """The rows of one system table.
 
     Attributes:

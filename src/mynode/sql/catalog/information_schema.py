@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import DEFAULT_SEARCH_PATH, RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
@@ -129,8 +129,7 @@ def _type_parts(type_: SqlType) -> tuple[str, tuple[int, ...]]:
 # --- constraints -----------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class _Constraint:
+class _Constraint(Frozen):
     """A constraint of a table.
 
     Attributes:

@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from collections import abc
 from collections.abc import Callable, Hashable, Iterator
-from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 from zlib import crc32
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.names import RelationKey, name_of, real_schema, relation_key, schema_of, search_path
@@ -47,8 +47,7 @@ SYSTEM_SCHEMAS: Final = {PG_CATALOG: 11, INFORMATION_SCHEMA: 13_207}
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
-class Relation:
+class Relation(Frozen):
     """An object with a row in `pg_class`.
 
     Attributes:
@@ -65,8 +64,7 @@ class Relation:
     index: Index | PrimaryKey | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Constraint:
+class Constraint(Frozen):
     """An object with a row in `pg_constraint`.
 
     Attributes:

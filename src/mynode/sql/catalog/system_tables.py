@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from functools import cache
 from importlib.resources import files
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.values.arrays import Vector
 from mynode.values.types import BOOLEAN, VECTORS, Category, SqlType, Value, type_from_text
@@ -31,8 +31,7 @@ _STAND_INS: Final[Mapping[str, str]] = {
 """Substitutes for PostgreSQL's types in system tables."""
 
 
-@dataclass(frozen=True, slots=True)
-class SystemColumn:
+class SystemColumn(Frozen):
     """A column of a system table."""
 
     name: str
@@ -51,8 +50,7 @@ class SystemColumn:
         return 0 if self.type.category is Category.NUMBER else ""
 
 
-@dataclass(frozen=True, slots=True)
-class SystemTable:
+class SystemTable(Frozen):
     """A table (`kind` is `r`) or a view (`v`) of `pg_catalog` or `information_schema`."""
 
     schema: str

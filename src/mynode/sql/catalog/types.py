@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from functools import cache
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.values.types import BPCHAR, INTERVAL, NAME, TEXTS, Category, Row, SqlType, interval_name, type_of_oid
 
 _FACTS: Final = """
@@ -56,8 +56,7 @@ C_COLLATION: Final = 950
 COLLATIONS: Final[Mapping[str | None, int]] = {"C": C_COLLATION, "POSIX": 951, "ucs_basic": 12_340}
 
 
-@dataclass(frozen=True, slots=True)
-class TypeFacts:
+class TypeFacts(Frozen):
     """What PostgreSQL's server knows about a type.
 
     Attributes:

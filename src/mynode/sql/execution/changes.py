@@ -6,10 +6,10 @@ The builder ensures that the source does not read rows that the statement has wr
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
@@ -25,8 +25,7 @@ from mynode.values.types import Row, Value
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
+class Target(Frozen):
     """The table that a statement changes.
 
     Attributes:

@@ -14,9 +14,9 @@ For example, `order` refers to `customer` with ON DELETE CASCADE, and `item` ref
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
@@ -35,8 +35,7 @@ _Moves: TypeAlias = dict[Row, Row | None]
 """Maps the old referenced values of changed rows to their new values, or to None for deleted rows."""
 
 
-@dataclass(frozen=True, slots=True)
-class CascadedTable:
+class CascadedTable(Frozen):
     """A table whose rows can be changed by actions.
 
     Attributes:

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import chain, repeat
 from typing import Any
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidFrameOffsetError, NullValueNotAllowedError
 from mynode.sql.execution.compiler import RowsFunction
@@ -21,16 +21,14 @@ from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
 
 
-@dataclass(frozen=True, slots=True)
-class BoundStep:
+class BoundStep(Frozen):
     """One end of a frame. `offset` computes a row with only this value."""
 
     edge: FrameEdge
     offset: RowsFunction | None
 
 
-@dataclass(frozen=True, slots=True)
-class OrderedValue:
+class OrderedValue(Frozen):
     """The value in ORDER BY, to which the offsets of RANGE refer.
 
     Attributes:
@@ -43,8 +41,7 @@ class OrderedValue:
     offsets: RangeOffset
 
 
-@dataclass(frozen=True, slots=True)
-class FrameStep:
+class FrameStep(Frozen):
     """The frame of a window function. `ordered` is set for a RANGE with an offset."""
 
     mode: FrameMode

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import islice
 from typing import Any, Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
@@ -27,8 +27,7 @@ _EVERY_ROW: Final[list[Value]] = [True]
 _ONLY_GROUP: Final[Row] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class AggregateStep:
+class AggregateStep(Frozen):
     """An aggregate of a query.
 
     Attributes:
@@ -42,8 +41,7 @@ class AggregateStep:
     order: Sequence[SortPass] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class GroupKey:
+class GroupKey(Frozen):
     """How rows are assigned to groups.
 
     Attributes:

@@ -12,9 +12,9 @@ looks up the partners of each row:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import KeysFunction, PairsFunction, RowsFunction
@@ -27,8 +27,7 @@ _PAIRS_AT_ONCE: Final = 8 * ROWS_PER_BATCH
 """The maximum number of row pairs that one call builds, which takes less than a millisecond."""
 
 
-@dataclass(frozen=True, slots=True)
-class JoinSide:
+class JoinSide(Frozen):
     """One input of a join.
 
     Attributes:

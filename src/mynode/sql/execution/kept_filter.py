@@ -6,11 +6,11 @@ See `optimizer.keep_filtered` for an example.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import QueryMemoryError
+from mynode.base.frozen import Frozen
 from mynode.base.limits import KEPT_DIGESTS_BYTES, MAX_QUERY_BYTES
 from mynode.base.pausing import empty
 from mynode.sql.execution.compiler import KeysFunction, RowsFunction
@@ -23,8 +23,7 @@ _ONLY_KEY: Final = ()
 _Table: TypeAlias = dict[Any, list[Row]]
 
 
-@dataclass(frozen=True, slots=True)
-class Lookup:
+class Lookup(Frozen):
     """How a run finds its rows among the kept ones.
 
     Attributes:

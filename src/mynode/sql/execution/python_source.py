@@ -17,10 +17,11 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import count
 from typing import Any, Final, assert_never
 
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COMPILED_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -89,8 +90,7 @@ _LONGEST_CASE: Final = 16
 """The maximum number of CASE branches in one Python expression, where each is nested in the one before."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Code:
+class _Code(Frozen):
     """A Python expression. It is `simple` if evaluating it twice costs nothing."""
 
     text: str
@@ -98,8 +98,7 @@ class _Code:
     simple: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class _Operand:
+class _Operand(Frozen):
     """A value that is used twice: `tested` computes it, and `name` refers to it afterwards."""
 
     name: str

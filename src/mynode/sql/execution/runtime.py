@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
 from operator import itemgetter
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql.plan.expressions import Constant, Expression, ParameterValue
@@ -121,8 +121,7 @@ def nan_last(value: float | Decimal) -> tuple[float, float | Decimal]:
     return (0, value) if value == value else (0.5, 0)
 
 
-@dataclass(frozen=True, slots=True)
-class Deferred:
+class Deferred(Frozen):
     """The error of a sub-query whose result may not be needed, as in a branch of CASE. Using the value raises it."""
 
     error: SqlError

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder
@@ -23,8 +23,7 @@ _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
 
 
-@dataclass(frozen=True, slots=True)
-class Given:
+class Given(Frozen):
     """How rows are returned.
 
     Attributes:

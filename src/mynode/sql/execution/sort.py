@@ -14,11 +14,11 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import chain, islice
 from math import inf
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.compiler import KeysFunction
@@ -35,8 +35,7 @@ _SAMPLED: Final = 4
 """The sample has this many keys for each limit."""
 
 
-@dataclass(frozen=True, slots=True)
-class SortPass:
+class SortPass(Frozen):
     """A stable sort by one key. `keys_of` computes the keys of rows."""
 
     keys_of: KeysFunction

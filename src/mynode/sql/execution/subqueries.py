@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import reduce
 from typing import Any, Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import KEPT_DIGESTS, KEPT_DIGESTS_BYTES
 from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import CardinalityError, SqlError
@@ -30,8 +30,7 @@ Conclude: TypeAlias = Callable[[Any, Row], Any]
 Ordinals: TypeAlias = tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Asking:
+class Asking(Frozen):
     """How the rows of a sub-query become one value.
 
     Attributes:
@@ -68,8 +67,7 @@ def any_row() -> Asking:
     return Asking(1, bool, lambda found, _: found)
 
 
-@dataclass(frozen=True, slots=True)
-class _Values:
+class _Values(Frozen):
     """The values of a sub-query's rows without NULLs, and whether there was a NULL."""
 
     known: set[Value] | list[Value]
@@ -177,8 +175,7 @@ def _any_match(
     return Asking(None, digest, conclude, operand)
 
 
-@dataclass(frozen=True, slots=True)
-class Bindings:
+class Bindings(Frozen):
     """The outer values that a sub-query uses.
 
     Attributes:

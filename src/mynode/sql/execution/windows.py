@@ -18,10 +18,10 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import chain, compress, count, islice, pairwise
 from typing import Any, Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
@@ -35,8 +35,7 @@ _AT_ONCE: Final = 4_096
 """Values that are aggregated without a pause."""
 
 
-@dataclass(frozen=True, slots=True)
-class WindowStep:
+class WindowStep(Frozen):
     """A call of a window function.
 
     Attributes:
@@ -49,8 +48,7 @@ class WindowStep:
     frame: FrameStep
 
 
-@dataclass(frozen=True, slots=True)
-class _Partition:
+class _Partition(Frozen):
     """The rows of a partition, as `step` sees them: this implements `functions.windows.Partition`."""
 
     rows: list[Row]

@@ -8,11 +8,11 @@ joins both levels again.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from decimal import Decimal
 from functools import cache, partial
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
@@ -169,8 +169,7 @@ _NEXT_LINE: Final = "\n    "
 # --- changes at a path -----------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class _Change:
+class _Change(Frozen):
     """What happens at the end of a path.
 
     Attributes:

@@ -13,12 +13,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, Decimal
 from functools import partial
 from itertools import islice
 from typing import Final, TypeAlias, TypeVar
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
@@ -92,8 +93,7 @@ _FIRST_ID: Final = 10_000_000_000
 """PostgreSQL's factor for the identifiers of `.keyvalue()`."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Scope:
+class _Scope(Frozen):
     """What an expression can refer to.
 
     Attributes:

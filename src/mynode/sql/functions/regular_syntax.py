@@ -13,6 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, InvalidRegularExpressionError
 
@@ -103,8 +104,7 @@ def read_flags(letters: str, flags: Flags) -> Flags:
     return flags
 
 
-@dataclass(frozen=True, slots=True)
-class Translation:
+class Translation(Frozen):
     """A pattern for RE2.
 
     Attributes:

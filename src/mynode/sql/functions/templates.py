@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final, TypeVar
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import ProgramLimitExceededError
 
 T = TypeVar("T")
@@ -24,8 +24,7 @@ _MOST_KEPT_CHARS: Final = 128
 """Longer templates are not cached, so that the cache takes little memory."""
 
 
-@dataclass(frozen=True, slots=True)
-class Item:
+class Item(Frozen):
     """A pattern in a template, or a character that stands for itself.
 
     Attributes:

@@ -15,6 +15,7 @@ from itertools import chain, pairwise, repeat
 from math import inf
 from typing import Any, Final, Protocol, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidArgumentForNthValueError, InvalidArgumentForNtileError
 from mynode.sql.functions.date_arithmetic import minus, plus
 from mynode.sql.functions.numeric import add, subtract
@@ -183,8 +184,7 @@ WINDOW_FUNCTIONS: Final = {
 # --- RANGE with offsets -----------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class RangeOffset:
+class RangeOffset(Frozen):
     """How `RANGE 5 PRECEDING` finds the limit of a frame from the value in ORDER BY.
 
     Attributes:

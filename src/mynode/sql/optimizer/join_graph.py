@@ -14,9 +14,9 @@ With 10,000 rows in each table and unique ids, each condition keeps 1/10,000 of 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from math import prod
 
+from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import FETCHED, RUN, cost_of, matching_cost
 from mynode.sql.optimizer.estimate import estimated_rows, matching_share
@@ -24,8 +24,7 @@ from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, is_volatile
 
 
-@dataclass(frozen=True, slots=True)
-class JoinCondition:
+class JoinCondition(Frozen):
     """A condition between inputs. `inputs`, `sides` and `keys` are sets of inputs.
 
     Attributes:

@@ -10,9 +10,10 @@ query implies:
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import chain
 
+from mynode.base.frozen import Frozen
 from mynode.relation.paths import AccessPath, access_paths, path_of
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
@@ -34,8 +35,7 @@ from mynode.sql.plan.parts import expressions
 from mynode.values.types import BOOLEAN
 
 
-@dataclass(frozen=True, slots=True)
-class UsablePath:
+class UsablePath(Frozen):
     """A path that has all rows that the query needs.
 
     Attributes:

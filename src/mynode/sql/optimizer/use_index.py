@@ -24,11 +24,12 @@ An index on an expression serves conditions on this expression in the same way. 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import product
 from math import prod
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
@@ -58,8 +59,7 @@ _EQUALITIES: Final = ("=", "IN")
 _IS_NULL: Final = "IS NULL"
 
 
-@dataclass(frozen=True, slots=True)
-class _Condition:
+class _Condition(Frozen):
     """A comparison of a column, or another expression, with values that do not depend on the row.
 
     Attributes:
@@ -73,8 +73,7 @@ class _Condition:
     source: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class _Use:
+class _Use(Frozen):
     """A way to read the table, and whether it uses a partial index."""
 
     scan: plan.Scan

@@ -9,8 +9,8 @@ UPDATE t SET a = a + 1 WHERE b = 2      Update(t)
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DuplicateColumnError, FeatureNotSupportedError, GeneratedAlwaysError, SqlSyntaxError
 from mynode.relation.names import qualified
@@ -40,8 +40,7 @@ from mynode.values.casts import CastLevel
 from mynode.values.types import INTEGER, JSONB, TEXT
 
 
-@dataclass(frozen=True, slots=True)
-class _ChangedRows:
+class _ChangedRows(Frozen):
     """The rows that an UPDATE or DELETE changes.
 
     Attributes:

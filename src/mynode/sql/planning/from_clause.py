@@ -12,8 +12,9 @@ The optimizer finds a good order of the joins (`order_joins`). Here they have th
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_JOINED_TABLES
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
@@ -60,8 +61,7 @@ from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN
 
 
-@dataclass(frozen=True, slots=True)
-class Rows:
+class Rows(Frozen):
     """The rows of FROM or of a part of it."""
 
     node: plan.QueryNode

@@ -7,10 +7,11 @@ WITH RECURSIVE t (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM t WHERE n < 3)
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
 from typing import TypeVar
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
@@ -34,8 +35,7 @@ from mynode.values.types import RECORD, Row, Value
 _Common = TypeVar("_Common", ast.CommonTable, ast.CommonTable | ast.CommonChange)
 
 
-@dataclass(frozen=True, slots=True)
-class LastRows:
+class LastRows(Frozen):
     """The meaning of the query's name within itself: the rows that it found last.
 
     Attributes:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
@@ -25,16 +26,14 @@ from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
 
 
-@dataclass(frozen=True, slots=True)
-class Output:
+class Output(Frozen):
     """One column of a select list."""
 
     name: str
     value: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Selection:
+class Selection(Frozen):
     """What a SELECT computes from its rows or groups.
 
     Attributes:

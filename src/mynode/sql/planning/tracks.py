@@ -17,17 +17,17 @@ Within the query, their names begin with `HIDDEN`, so that `*` does not contain 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import DuplicateColumnError, FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql.syntax import ast
 
 HIDDEN: Final = "\0"
 
 
-@dataclass(frozen=True, slots=True)
-class _Track:
+class _Track(Frozen):
     """A SEARCH or CYCLE column: its hidden name, and its values in the non-recursive and the recursive term."""
 
     name: str
