@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 import trio
 from trio.testing import MockClock
@@ -10,6 +12,7 @@ from mynode.actors.raft import RaftActor
 from mynode.actors.ticker import Ticker
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import TICK_MS
+from mynode.node.node import Node
 from mynode.testing.in_process import SqlClient
 from tests.integration.test_leases import cluster_with
 
@@ -30,6 +33,39 @@ async def test_a_nap_never_counts_a_tick_early_or_twice(autojump_clock: MockCloc
         await trio.sleep(2)
         assert (woken, ticker.take_passed()) == ([5, 7.5, 8.5], 0)
         nursery.cancel_scope.cancel()
+
+
+async def test_a_prolonged_nap_keeps_the_phase_and_the_number_of_its_ticks(autojump_clock: MockClock) -> None:
+    ticker, began = Ticker(1), trio.current_time()
+    woken: list[float] = []
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(ticker.run, lambda: woken.append(trio.current_time() - began))
+        ticker.nap(10)
+        await trio.sleep(7.5)
+        assert ticker.take_passed() == 7
+        ticker.prolong(10)
+        await trio.sleep(10)
+        assert (woken, ticker.take_passed()) == ([17], 9)
+        nursery.cancel_scope.cancel()
+
+
+async def test_an_idle_follower_gets_few_messages_and_no_ticks(
+    monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
+) -> None:
+    calls: Counter[object] = Counter()
+    tick, receive = RaftActor.tick, Node.receive
+    monkeypatch.setattr(RaftActor, "tick", lambda self: calls.update([self]) or tick(self))
+    monkeypatch.setattr(Node, "receive", lambda self, *frame: calls.update([self]) or receive(self, *frame))
+    async with cluster_with(lease_reads=False) as cluster:
+        leader = await cluster.leader()
+        await trio.sleep(3)
+        calls.clear()
+        await trio.sleep(9)
+        followers = [node for node_id, node in cluster.nodes.items() if node_id != leader]
+        heartbeats, clock_readings = 31, 4 * len(followers)
+        for node in followers:
+            assert calls[node.raft] == 0
+            assert 0 < calls[node] <= heartbeats + clock_readings
 
 
 @pytest.mark.parametrize("idle_s", [2.0, 2.2, 2.4, 2.6])

@@ -72,6 +72,7 @@ from mynode.raft.effects import (
     RaftStatus,
     Rejected,
     RejectReason,
+    Role,
     Send,
 )
 from mynode.raft.log import ENTRY_OVERHEAD_BYTES
@@ -184,8 +185,10 @@ class RaftActor:
                 if self._proposers or self._readers or self._disk_is_busy or not all(map(_is_routine, batch)):
                     self._calm_ticks = 0
                     self._ticker.end_nap()
-                elif has_tick and self._calm_ticks > ELECTION_TICKS and (ticks := self._core.nap_ticks()) > 1:
+                elif has_tick and self.is_idle() and (ticks := self._core.nap_ticks()) > 1:
                     self._ticker.nap(ticks)
+                elif not self._tick_waits and (known := self.leader.value) and known.role is not Role.LEADER:
+                    self._ticker.prolong(self._core.nap_ticks())
         finally:
             self._refuse_all()
 
@@ -209,6 +212,10 @@ class RaftActor:
     def status(self) -> RaftStatus:
         """The core's status, for simulations. Other callers send `RaftStatusAsk`."""
         return self._core.status()
+
+    def is_idle(self) -> bool:
+        """Whether there has been nothing but heartbeats for a while."""
+        return self._calm_ticks > ELECTION_TICKS
 
     def has_lease(self) -> bool:
         """See `RaftCore.has_lease`."""

@@ -48,11 +48,20 @@ class Ticker:
         self._sleep_ticks, self._owed, self._next_s = ticks, ticks - 1, self._monotonic() + self._interval_s
         self._sleeping.cancel()
 
+    def prolong(self, ticks: int) -> None:
+        """If the nap is nearly over, let it last for this many more ticks. That costs less than waking up."""
+        if 0 < self._owed < ticks // 2:
+            self._wake_after(ticks)
+
     def end_nap(self) -> None:
         """Wake the node for every tick again. The ticks keep their phase, or followers would campaign together."""
         if self._owed:
-            self._sleep_ticks, self._owed = max(0, self._next_s - self._monotonic()) / self._interval_s, 0
-            self._sleeping.cancel()
+            self._wake_after(1)
+
+    def _wake_after(self, ticks: int) -> None:
+        self._owed = ticks - 1
+        self._sleep_ticks = self._owed + max(0, self._next_s - self._monotonic()) / self._interval_s
+        self._sleeping.cancel()
 
     def take_passed(self) -> int:
         """How many ticks of a nap have passed since the last call."""

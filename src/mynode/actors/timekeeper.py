@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from typing import Final
 
 from mynode.actors.health import Health, Trouble
 from mynode.actors.links import PeerLinks
@@ -10,6 +11,9 @@ from mynode.actors.ports import ClockReading
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.ids import NodeId
 from mynode.raft.membership import Membership
+
+IDLE_INTERVAL_S: Final = 3
+"""Two readings in a row can be lost before the last one expires (`cluster_clock.READING_EXPIRES_S`)."""
 
 
 class TimekeeperActor:
@@ -27,14 +31,15 @@ class TimekeeperActor:
         self._membership = membership
         self._health = health
 
-    async def run(self, sleep: Callable[[float], Awaitable[None]]) -> None:
-        """Send this node's time to all members once a second. `sleep` waits by this node's clock."""
+    async def run(self, sleep: Callable[[float], Awaitable[None]], is_idle: Callable[[], bool]) -> None:
+        """Send this node's time to all members once a second, or less often when idle. `sleep` uses its clock."""
         while True:
             self._settle()
             for peer in self._membership().members:
                 self.tell(peer)
-            # All nodes send at whole seconds, so that an idle one wakes up once for all readings.
-            await sleep(1.5 - (self._clock.now().timestamp() + 0.5) % 1)
+            # All nodes send at the same moments, so that an idle one wakes up once for all readings.
+            interval_s = IDLE_INTERVAL_S if is_idle() else 1
+            await sleep(interval_s + 0.5 - (self._clock.now().timestamp() + 0.5) % interval_s)
 
     def tell(self, peer: NodeId) -> None:
         """Send this node's time to a peer.

@@ -1,6 +1,6 @@
 """The time according to the clocks of a majority of the voters.
 
-Once a second each node sends its clock's time to the others, and each computes the cluster's time: the median of the
+Each node regularly sends its clock's time to the others, and each computes the cluster's time: the median of the
 voters' clocks. A voter that is silent counts as if it showed the previous result, advanced by this machine's monotonic
 clock. If the number of votes is even, the advanced previous result gets one more vote. So as long as fewer than half of
 the clocks are wrong, however they jump or stand still, the result lies between two correct clocks.
@@ -62,7 +62,7 @@ class ClusterClock:
         self._readings.setdefault(peer, deque(maxlen=READINGS_KEPT)).append((heard_s, time_ms / 1000 - heard_s))
 
     def settle(self, voters: Collection[NodeId]) -> None:
-        """Compute the cluster's time; called after every reading, and once a second."""
+        """Compute the cluster's time; called whenever a reading is sent or received."""
         if self._node_id in voters and len(voters) == 1:
             self._since_epoch_s = None
             return

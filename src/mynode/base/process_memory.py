@@ -89,6 +89,7 @@ class LinuxMemory:
         if set_option is not None:
             set_option(_M_MMAP_THRESHOLD, _LARGE_BLOCK_BYTES)
             set_option(_M_TRIM_THRESHOLD, 2 * _LARGE_BLOCK_BYTES)
+        self.tidy()  # If the imports had to compile, they have freed several megabytes.
 
     def taken_bytes(self) -> int:
         return int(os.pread(self._file, 100, 0).split()[1]) * self._page_bytes

@@ -400,7 +400,7 @@ class Node:
             nursery.start_soon(GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns).run)
             nursery.start_soon(self.front.run)
             nursery.start_soon(self._ticker.run, self.raft.tick)
-            nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)
+            nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)
             nursery.start_soon(self._make_sweeper().run)
             nursery.start_soon(self._links.run)
             nursery.start_soon(self._alarms.run)

@@ -309,7 +309,7 @@ class BoundedProtocol(H2Protocol):
         self.processor = TolerantProcessor(self.handler, self.connection)
         self._open_connections.add(self)
         self.connection.flush()
-        self._timer = asyncio.get_running_loop().call_later(KEEPALIVE_S, self._keep_alive)
+        self._begin_round()
 
     def fileno(self) -> int:
         """The socket's descriptor; -1 without a socket."""
@@ -385,6 +385,11 @@ class BoundedProtocol(H2Protocol):
         if self._transport is not None:
             self._transport.abort()
 
+    def _begin_round(self) -> None:
+        """Connections that were opened at about the same time end their rounds together, in one wake-up."""
+        loop, step_s = asyncio.get_running_loop(), KEEPALIVE_S / 4
+        self._timer = loop.call_at(round(loop.time() / step_s) * step_s + KEEPALIVE_S, self._keep_alive)
+
     def _keep_alive(self) -> None:
         """Send a ping after some silence, and close the connection if the silence continues.
 
@@ -398,7 +403,7 @@ class BoundedProtocol(H2Protocol):
         if self._silent_rounds == 2 and not self.connection.is_closing():
             http2_of(self.connection).ping(PING)
             self.connection.flush()
-        self._timer = asyncio.get_running_loop().call_later(KEEPALIVE_S, self._keep_alive)
+        self._begin_round()
 
 
 class BoundedServer(Server):

@@ -1,0 +1,66 @@
+"""`mynode node` and `mynode cluster` import little, and read their options as typer does."""
+
+from __future__ import annotations
+
+import inspect
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from mynode import commands, servers
+from mynode.testing.cluster import free_addresses
+
+UNWANTED = {
+    *("typer", "pydantic", "rich", "prometheus_client", "re2", "google.protobuf", "cryptography", "starlette"),
+    *("http.client", "xml", "lzma", "mynode.console", "mynode.shell", "mynode.testing"),
+}
+MAX_DATACLASSES = 110
+"""Each takes about 15 kB and a millisecond to define. `Frozen` is much cheaper."""
+UNTIL_THE_FORK = """
+import os, sys
+from mynode.cli import main
+
+def report():
+    ours = [module for name, module in sys.modules.items() if name.startswith("mynode.")]
+    classes = {each for module in ours for each in vars(module).values() if isinstance(each, type)}
+    print(sum("__dataclass_params__" in vars(each) for each in classes), *sys.modules)
+    sys.exit()
+
+os.fork = report
+main()
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="nodes are forked only on Linux")
+def test_nodes_begin_without_the_libraries_that_ordinary_sql_does_not_need(tmp_path: Path) -> None:
+    arguments = ["cluster", "--nodes=1", f"--base-port={free_addresses(1)[0].port}", f"--data-dir={tmp_path}"]
+    output = subprocess.check_output([sys.executable, "-c", UNTIL_THE_FORK, *arguments], text=True)
+    dataclasses, *modules = output.splitlines()[-1].split()
+    assert "mynode.node.running" in modules
+    assert not UNWANTED.intersection(modules)
+    assert int(dataclasses) <= MAX_DATACLASSES
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["node", "node --follow-stdin --config a=b", "cluster", "cluster --nodes 3 --base-port=7 --data-dir=a=b --nodes 1"],
+)
+def test_usual_command_lines_mean_the_same_without_typer(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    arguments, calls = line.split(), []
+    signature = inspect.signature(getattr(servers, arguments[0]))
+
+    def record(*values: object, **named: object) -> None:
+        calls.append(signature.bind(*values, **named))
+        calls[-1].apply_defaults()
+
+    monkeypatch.setattr(servers, arguments[0], record)
+    servers.recognize(arguments)()
+    commands.app(arguments, standalone_mode=False)
+    assert calls[0] == calls[1]
+
+
+@pytest.mark.parametrize("line", ["", "sql", "node -h", "node --config", "node --nodes 3", "cluster --nodes x"])
+def test_help_and_mistakes_are_left_to_typer(line: str) -> None:
+    assert servers.recognize(line.split()) is None
