@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import builtins
-import errno
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 from urllib.request import urlopen
 
 import grpc
@@ -15,10 +11,24 @@ import pytest
 import mynode
 from mynode.testing.database import running_node
 
+FAIL_ONCE = """
+import errno, sys
+
+failing = {"re2._re2", "prometheus_client.exposition", "grpclib.reflection.v1.reflection_pb2"}
+
+class Finder:
+    def find_spec(name, *_):
+        if name in failing:
+            failing.remove(name)
+            raise OSError(errno.EMFILE, "Too many open files")
+
+sys.meta_path.insert(0, Finder)
+"""
+
 
 def match(address: str) -> None:
     with mynode.connect(address) as connection:
-        assert connection.execute("SELECT 'late import' ~ 'late.import'").fetchall() == [(True,)]
+        assert connection.cursor().execute("SELECT 'late import' ~ 'late.import'").fetchall() == [(True,)]
 
 
 def scrape(address: str) -> None:
@@ -32,22 +42,10 @@ def check_health(address: str) -> None:
 
 
 def test_a_failed_import_fails_one_request(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    uses: dict[str, Callable[[str], None]] = {
-        "re2": match,
-        "mynode.front.metrics": scrape,
-        "grpclib.health.service": check_health,
-    }
-    failing, real_import = set(uses), builtins.__import__
-
-    def fail_once(name: str, *arguments: Any, **named: Any) -> object:
-        if name in failing:
-            failing.remove(name)
-            raise OSError(errno.EMFILE, "Too many open files")
-        return real_import(name, *arguments, **named)
-
+    (tmp_path / "sitecustomize.py").write_text(FAIL_ONCE)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=":")
     with running_node(tmp_path) as address:
-        monkeypatch.setattr(builtins, "__import__", fail_once)
-        for use in uses.values():
+        for use in (match, scrape, check_health):
             with pytest.raises(Exception, match=r"cannot load its code|503: Service Unavailable"):
                 use(address)
             use(address)

@@ -192,11 +192,15 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
             )
             services = [partial(serve_here, sessions=node.front, cluster=node, peers=node)]
             if config.otlp_traces_url is not None:
-                from mynode.observability.spans import export_spans  # its HTTP client takes 1 MB
-
-                services.append(partial(export_spans, config.otlp_traces_url, identity, node.standings, node.tracer))
+                services.append(partial(_export_spans, config.otlp_traces_url, identity, node))
             await run_until_cancelled(node, *services)
             log.info("node stopped", node=config.node_id)
+
+
+async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:
+    from mynode.observability.spans import export_spans  # only if needed, because its HTTP client takes 1 MB
+
+    await export_spans(url, identity, node.standings, node.tracer)
 
 
 def _divide_memory(max_bytes: int) -> int:
