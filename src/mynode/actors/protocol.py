@@ -56,6 +56,7 @@ from mynode.session.api import KnownMembers, SessionRequest, StatementReply, Sta
 from mynode.session.claims_api import ClaimMessage, ClaimRequest, ClaimResponse
 from mynode.session.lane_api import LaneAnswer, LaneMessage
 from mynode.session.session import Session
+from mynode.session.short import Way
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import WriteResult
 from mynode.storage.raft_log import RaftLog
@@ -409,7 +410,10 @@ class TicketOwner(Protocol):
         """The statement has succeeded. `now` is Trio's time."""
 
     def fail(self, ticket: Ticket, error: MyNodeError) -> None:
-        """The group got no view or no outcome."""
+        """The group got no view or no outcome, or a COMMIT has lost a conflict."""
+
+    def open(self, ticket: Ticket, view: ReadView) -> None:
+        """Run the first statement of a transaction on this fresh view."""
 
     def take_back(self, ticket: Ticket) -> None:
         """The statement was certainly not executed, and the session must run it."""
@@ -428,6 +432,7 @@ class Ticket(Struct):
     session: Session
     request: StatementRequest
     counts: StatementCounts
+    way: Way
     started: float
     is_open: bool = True
     may_commit: bool = False

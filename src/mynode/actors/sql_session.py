@@ -61,6 +61,7 @@ from mynode.session.effects import (
 )
 from mynode.session.lane_api import LaneAnswer, LaneRefusal
 from mynode.session.session import Session
+from mynode.session.statistics import StatementCounts
 from mynode.session.transaction_block import view_too_old
 from mynode.sql.syntax.similar import without_literals
 
@@ -129,7 +130,9 @@ class SqlSessionActor:
         self._session = session
         self._inbox = inbox
         self._connection = connection
-        self._door = SessionDoor(session, inbox, connection, groups, alarms, on_end=self._ended_short)
+        self._door = SessionDoor(
+            session, inbox, connection, groups, alarms, on_view=self._view_begins, on_end=self._ended_short
+        )
         self._access = access
         self._lane_router = lane_router
         self._random = random
@@ -172,8 +175,20 @@ class SqlSessionActor:
 
     def submit(self, request: StatementRequest) -> bool:
         """Accept a statement. Returns False if too many wait."""
-        is_idle = self._running is None and request.sequence != self._unwanted
-        return self._door.enter(request, is_idle=is_idle, limit_s=self._timeouts.statement_s or inf)
+        is_idle = self._running is None and self._door.ticket is None and not self._inbox and not request.runs_ahead
+        return (is_idle and self._try_shortcut(request, may_leave=True)) or self._door.queue(request)
+
+    def _try_shortcut(self, request: StatementRequest, *, may_leave: bool) -> bool:
+        """Returns whether the statement is done, or has left for a group; see `actors.session_door`."""
+        if self._stopping or request.sequence == self._unwanted or self._connection.overflow:
+            return False
+        if (counts := self._session.if_short(request)) is None or (way := self._session.way_of(counts)) is None:
+            return False
+        if way == "at once":
+            return not self._turns.is_busy() and self._door.run_at_once(request, counts)
+        if not may_leave or self._seat is not None or self._claimant is not None:  # Others may wait for what it holds.
+            return False
+        return self._door.send_away(request, counts, way, self._timeouts.statement_s or inf)
 
     def cancel(self, sequence: int) -> None:
         """Cancel the statement `sequence`, whether it runs or waits. Does nothing if it has ended."""
@@ -240,13 +255,12 @@ class SqlSessionActor:
         )
         try:
             while True:
-                requests = await (self._requests_in_time() if self._session.is_holding else self._inbox.drain())
-                for request in requests:
+                for request in await self._inbox.drain():
                     if self._is_drained:
                         self._connection.refuse(request, ShuttingDownError.of_node())
                     elif request.runs_ahead and self._succeeded != request.sequence - 1:
                         self._connection.refuse(request, InFailedTransactionError("the statement before it failed"))
-                    elif not self._run_short(request):
+                    elif not (self.is_in_transaction and self._try_shortcut(request, may_leave=False)):
                         await self._execute(request)
                 if self._is_drained:
                     self._refuse_waiting()
@@ -260,18 +274,25 @@ class SqlSessionActor:
                 self._seat.rest(0)
                 self._turns.leave(self._seat)
 
-    async def _requests_in_time(self) -> list[StatementRequest]:
-        """Wait for requests. Meanwhile an open transaction may have to release its view, or may be rolled back."""
-        self._idle_deadline = trio.current_time() + self._session.idle_timeout_s(self._timeouts.idle_in_transaction_s)
-        self._release_idle()
-        try:
-            return await self._inbox.drain()
-        finally:
-            self._alarms.clear(self._release_idle)
+    def _rest(self, now: float) -> None:
+        """After a statement, keep only what the transaction or a cursor needs, and only for a limited time."""
+        session = self._session
+        if self._claimant is not None and not self.is_in_transaction:
+            self._give_claims_back()
+        if session.is_holding:
+            self._give_back()
+            self._idle_deadline = now + session.idle_timeout_s(self._timeouts.idle_in_transaction_s)
+            self._set_idle_alarm()
+        elif self._seat is not None:
+            self._give_back()
+
+    def _set_idle_alarm(self) -> None:
+        view_deadline = self._view_deadline if self._session.holds_view else inf
+        self._alarms.set(self._release_idle, min(self._idle_deadline, view_deadline))
 
     def _release_idle(self) -> None:
         """Release what an idle session must not hold any longer, and set an alarm for the rest."""
-        if self._running is not None:
+        if self._running is not None or self._door.ticket is not None or not self._session.is_holding:
             return
         now = trio.current_time()
         if self._is_out_of_memory:
@@ -285,35 +306,17 @@ class SqlSessionActor:
             self._give_claims_back()
         elif now >= self._view_deadline and self._session.holds_view:
             self._session.let_go_of_view()
-        view_deadline = self._view_deadline if self._session.holds_view else inf
-        self._alarms.set(self._release_idle, min(self._idle_deadline, view_deadline))
+        self._set_idle_alarm()
 
-    def _run_short(self, request: StatementRequest) -> bool:
-        """Try the shortcut for a statement in a transaction (`session.short`). Returns whether it is done."""
-        if self._session.standing.block is None or self._stopping or request.sequence == self._unwanted:
-            return False
-        if self._connection.overflow or self._turns.is_busy():
-            return False
-        self._started = trio.current_time()
-        try:
-            reply = self._session.run_short(request)
-        except Exception as error:  # If it comes again on the usual way, the client gets it.
-            log.error("internal error", sql=without_literals(request.sql), exception=without_message(error))
-            return False
-        if reply is not None:
-            self._connection.post(reply)
-            self._ended_short(reply, trio.current_time() - self._started)
-            self._give_back()
-        return reply is not None
-
-    def _ended_short(self, reply: StatementReply, seconds: float) -> None:
-        self._newest, self._rows, self._sqlstate = reply.sequence, 0, None
+    def _ended_short(self, reply: StatementReply, counts: StatementCounts, started: float, now: float) -> None:
+        self._started, self._newest, self._rows, self._sqlstate = started, reply.sequence, 0, None
         self._note_end(reply)
-        self._session.ended(seconds, self._rows, self._sqlstate)
-        if seconds >= self._timeouts.logged_s:
+        self._session.ended(now - started, self._rows, self._sqlstate, counts)
+        if now - started >= self._timeouts.logged_s:
             self._waits.clear()
-            self._log_slow(seconds)
-        if self._is_drained:
+            self._log_slow(now - started)
+        self._rest(now)
+        if self._draining and self._is_drained:
             self._refuse_waiting()
 
     async def _execute(self, request: StatementRequest) -> None:
@@ -354,9 +357,7 @@ class SqlSessionActor:
             self._session.ended(seconds, self._rows, self._sqlstate)
             if seconds >= self._timeouts.logged_s:
                 self._log_slow(seconds)
-            if self._claimant is not None and not self.is_in_transaction:
-                self._give_claims_back()
-            self._give_back()
+            self._rest(self._started + seconds)
             self._cancelled_by_client = False
 
     async def _gets_first_turn(self) -> bool:
@@ -404,8 +405,11 @@ class SqlSessionActor:
     def _set_deadline(self) -> None:
         self._alarms.set(self._interrupt, min(self._deadline, self._view_deadline))
 
-    def _took_view(self, view: ReadView) -> ReadView:
+    def _view_begins(self) -> None:
         self._view_deadline = trio.current_time() + self._timeouts.view_s
+
+    def _took_view(self, view: ReadView) -> ReadView:
+        self._view_begins()
         self._set_deadline()
         return view
 

@@ -94,6 +94,9 @@ INDEX_RUN_BYTES: Final = 48 * MIB
 SHORT_STATEMENT_CHARS: Final = 4 * KIB
 SHORT_RESULT_BYTES: Final = 8 * KIB
 """A statement with a longer text or a larger result does not take the shortcut (`session.short`)."""
+SHORT_TRANSACTION_READS: Final = 32
+SHORT_TRANSACTION_BYTES: Final = 8 * KIB
+"""A transaction that has read more keys and ranges, or written more bytes, commits in an entry of its own."""
 MAX_GROUPS: Final = 256
 """Groups that wait for a view or an outcome, even if their clients have given up. Further statements run alone."""
 LANE_STATEMENTS: Final = 128

@@ -64,6 +64,15 @@ class ReadSet:
         self.ranges.append((low, high))
         self._grow(len(low) + (0 if high is None else len(high)))
 
+    def add_all(self, other: ReadSet) -> None:
+        """Add everything that another transaction has read."""
+        for key in other.keys:
+            self.add_key(key)
+        for key in other.present:
+            self.add_present(key)
+        for low, high in other.ranges:
+            self.add_range(low, high)
+
     def __len__(self) -> int:
         return len(self.keys) + len(self.ranges) + len(self.present)
 

@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from mynode.base.ids import Version
 from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.writeset import WriteSet
 from mynode.storage.tree import TreeReader
 
 
@@ -41,3 +42,14 @@ def conflict(tree: TreeReader, view_version: Version, reads: ReadSet) -> bytes |
         if tree.newest_exceeds(low, high, view_version):
             return low
     return None
+
+
+def overwrites(writes: WriteSet, reads: ReadSet) -> bool:
+    """Whether `conflict` will find a conflict with these writes, once they are in the tree."""
+    values = writes.values
+    if not values.keys().isdisjoint(reads.keys):
+        return True
+    return bool(reads.present or reads.ranges) and (
+        any(values.get(key, b"") is None for key in reads.present)
+        or any(writes.in_range(low, high) for low, high in reads.ranges)
+    )

@@ -397,7 +397,9 @@ class Node:
             nursery.start_soon(self.raft.run)
             nursery.start_soon(self._lane_router.run)
             nursery.start_soon(self._hot_lane.run)
-            nursery.start_soon(GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns).run)
+            nursery.start_soon(
+                GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns, alarms=self._alarms).run
+            )
             nursery.start_soon(self.front.run)
             nursery.start_soon(self._ticker.run, self.raft.tick)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)

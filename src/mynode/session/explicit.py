@@ -27,12 +27,14 @@ from mynode.relation.counters import NumbersNeeded
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.effects import Backoff, Emit, OpenView
 from mynode.session.runner import Runner, as_of
+from mynode.session.standing import Standing
 from mynode.session.steps import Steps, WriteResult, is_forgotten, open_view, propose
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast
 
-_COMMIT: Final = WriteResult(Completion("COMMIT", -1))
+BEGUN: Final = WriteResult(Completion("BEGIN", -1))
+COMMITTED: Final = WriteResult(Completion("COMMIT", -1))
 _RUN_AGAIN: Final = "Run the whole transaction again; it may then succeed."
 _ACTIVE: Final = "there is already a transaction in progress"
 _NOT_ACTIVE: Final = "there is no transaction in progress"
@@ -78,8 +80,8 @@ class ExplicitTransactions:
                     self._standing.check_usable()
                     yield self._in_vain(request, "BEGIN", ActiveTransactionError(_ACTIVE))
                     return
-                self._begin(request.sequence, is_read_only=is_read_only)
-                yield self._runner.done(request, WriteResult(Completion("BEGIN", -1)), request.floor)
+                self.begin(request.sequence, is_read_only=is_read_only)
+                yield self._runner.done(request, BEGUN, request.floor)
             case ast.Commit(chains=chains):
                 yield from self._commit(request, chains)
             case ast.Rollback(chains=chains):
@@ -108,7 +110,8 @@ class ExplicitTransactions:
             case _:
                 assert_never(control)
 
-    def _begin(self, number: int, *, is_read_only: bool) -> None:
+    def begin(self, number: int, *, is_read_only: bool) -> None:
+        """Begin a transaction, with the sequence number of its BEGIN."""
         self._standing.block = TransactionBlock(
             number, is_read_only=is_read_only, now=self._runner.now(), settings=self._standing.state.settings
         )
@@ -119,7 +122,7 @@ class ExplicitTransactions:
         It has the same number, because the client continues on the same node.
         """
         if chains and ended is not None:
-            self._begin(ended.number, is_read_only=ended.is_read_only)
+            self.begin(ended.number, is_read_only=ended.is_read_only)
 
     def _in_vain(self, request: StatementRequest, tag: str, why: SqlError) -> Emit:
         """The reply to a BEGIN inside a transaction, or a COMMIT outside.
@@ -158,18 +161,16 @@ class ExplicitTransactions:
         if transaction is None or not transaction.writes:
             self._standing.commit(settings, holding)
             self._continue(block, chains)
-            yield self._runner.done(request, _COMMIT, request.floor if transaction is None else transaction.version)
+            yield self._runner.done(request, COMMITTED, request.floor if transaction is None else transaction.version)
             return
         yield from self._runner.check_deferred(block)
         self._runner.before_commit(transaction)
         # No attempt at this COMMIT is older than the view, because the statement that opened the view was answered
         # first.
         floor = max(request.floor, transaction.version)
-        outcome = yield from propose(self._runner.session_id, request.sequence, floor, transaction, _COMMIT)
+        outcome = yield from propose(self._runner.session_id, request.sequence, floor, transaction, COMMITTED)
         if isinstance(outcome, Conflicted):
-            self._standing.hot_tables.lost(outcome.key)
-            why = "a concurrent change" if outcome.key else "its age: too much has happened since it began"
-            raise SerializationFailureError(f"could not serialize the transaction due to {why}", hint=_RUN_AGAIN)
+            raise lost_conflict(self._standing, outcome.key)
         if is_forgotten(outcome) and not request.is_retry:
             raise SerializationFailureError("the transaction was open for too long", hint=_RUN_AGAIN)
         if isinstance(outcome, Committed):
@@ -210,6 +211,13 @@ class ExplicitTransactions:
             attempt += 1  # this node is far behind: its view is too old to be validated
             yield Backoff(attempt)
             view = yield from open_view(OpenView(request.floor))
+
+
+def lost_conflict(standing: Standing, key: bytes) -> SerializationFailureError:
+    """Note that a COMMIT has lost a conflict (see `Conflicted.key`). Returns its error."""
+    standing.hot_tables.lost(key)
+    why = "a concurrent change" if key else "its age: too much has happened since it began"
+    return SerializationFailureError(f"could not serialize the transaction due to {why}", hint=_RUN_AGAIN)
 
 
 def _warning(error: SqlError) -> Notice:

@@ -150,8 +150,8 @@ class Runner:
         elif isinstance(parsed.control, ast.DeclareCursor):
             source = yield from self.source()
             types, _ = self._engine.describe(query_of(parsed, parsed.control), source, declared)
-        answer = self._last(request, request.floor, columns or None, completion=Completion("DESCRIBE", -1))
-        yield Emit(replace(answer.reply, parameter_types=types))
+        answer = self.last_reply(request, request.floor, columns or None, completion=Completion("DESCRIBE", -1))
+        yield Emit(replace(answer, parameter_types=types))
 
     # --- EXECUTE -----------------------------------------------------------------------------------------------------
 
@@ -216,7 +216,7 @@ class Runner:
                 yield Emit(StatementReply(self.session_id, request.sequence, version, columns=columns, rows=held))
                 columns = None
             held = batch
-        yield self._last(request, version, columns, held, completion)
+        yield Emit(self.last_reply(request, version, columns, held, completion))
 
     def collect(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
@@ -362,7 +362,7 @@ class Runner:
 
         With several replies, a cancellation between them could hide that the statement has committed.
         """
-        return self._last(request, version, result.columns or None, result.rows, result.completion)
+        return Emit(self.last_reply(request, version, result.columns or None, result.rows, result.completion))
 
     def error(
         self, request: StatementRequest, error: MyNodeError, *, retryable: bool, version: Version | None = None
@@ -374,7 +374,7 @@ class Runner:
                 failed, or has ended.
         """
         info = ErrorInfo.of(error, retryable=retryable)
-        return self._last(request, request.floor if version is None else version, error=info)
+        return Emit(self.last_reply(request, request.floor if version is None else version, error=info))
 
     def refusal(self, request: StatementRequest, error: MyNodeError) -> Emit:
         """The reply for a statement that the session has ignored.
@@ -384,7 +384,7 @@ class Runner:
         info = ErrorInfo.of(error)
         return Emit(StatementReply(self.session_id, request.sequence, request.floor, error=info))
 
-    def _last(
+    def last_reply(
         self,
         request: StatementRequest,
         version: Version,
@@ -392,27 +392,25 @@ class Runner:
         rows: tuple[Row, ...] | list[Row] = (),
         completion: Completion | None = None,
         error: ErrorInfo | None = None,
-    ) -> Emit:
+    ) -> StatementReply:
         """The last part of a reply. It reports the session's transaction and state after the statement."""
         standing = self.standing
         if standing.block is None and standing.state.settings.local:
             standing.use(standing.state.settings.without_local())  # The statement has called set_config(…, true).
         if completion is not None and completion.notices:
             completion = replace(completion, notices=standing.state.settings.wanted(completion.notices))
-        return Emit(
-            StatementReply(
-                self.session_id,
-                request.sequence,
-                version,
-                columns=columns,
-                rows=rows,
-                completion=completion,
-                error=error,
-                transaction=standing.transaction_status,
-                state=standing.news(),
-                timeout_ms=standing.timeout_ms,
-                reported=standing.reported,
-            )
+        return StatementReply(
+            self.session_id,
+            request.sequence,
+            version,
+            columns=columns,
+            rows=rows,
+            completion=completion,
+            error=error,
+            transaction=standing.transaction_status,
+            state=standing.news(),
+            timeout_ms=standing.timeout_ms,
+            reported=standing.reported,
         )
 
 

@@ -16,6 +16,7 @@ from typing import Final
 
 from mynode.base.errors import MyNodeError, SnapshotTooOldError
 from mynode.base.ids import SessionId, Version
+from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
@@ -25,10 +26,10 @@ from mynode.session.api import Completion, StatementReply, StatementRequest, Tra
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
 from mynode.session.effects import Limit
-from mynode.session.explicit import ExplicitTransactions
+from mynode.session.explicit import BEGUN, COMMITTED, ExplicitTransactions
 from mynode.session.locking import Locking, has_read_first, locks
 from mynode.session.runner import Runner, as_of
-from mynode.session.short import Shortcut
+from mynode.session.short import BEGINS, COMMITS, Shortcut, Way, is_small
 from mynode.session.standing import Standings
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
@@ -167,11 +168,11 @@ class Session:
         activity = self.standing.activity
         activity.sql, activity.is_running = request.sql, True
 
-    def ended(self, seconds: float, rows: int, sqlstate: str | None) -> None:
-        """Count the statement that `execute` has begun. `sqlstate` is its error code, if it failed."""
-        activity = self.standing.activity
+    def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
+        """Count the statement that has begun. `sqlstate` is its error code, if it failed."""
+        activity, statistics = self.standing.activity, self._standings.statistics
         activity.is_running = False
-        self._standings.statistics.add(activity.sql, seconds, rows, sqlstate)
+        statistics.add(counts or statistics.counts_of(activity.sql), seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
@@ -286,40 +287,59 @@ class Session:
 
     # --- the shortcut: see `session.short` ----------------------------------------------------------------------------
 
-    def _if_short(self, request: StatementRequest) -> StatementCounts | None:
-        """The statement's counts, if it should try the shortcut."""
-        standing = self.standing
+    def if_short(self, request: StatementRequest) -> StatementCounts | None:
+        """The statement's counts, if it should try the shortcut. Never in a transaction that has failed or is lost."""
+        standing, sql = self.standing, request.sql
         if request.is_retry or request.more or request.portal or not request.timeout_ms or standing.temporary:
             return None
         if request.state is not None or request.declared is not None or standing.is_tracing:
             return None
-        counts = self._standings.statistics.known(request.sql) if len(request.sql) <= SHORT_STATEMENT_CHARS else None
-        if counts is None or counts.kind == "other":
+        block = standing.block
+        if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
+            return None
+        counts = self._standings.statistics.known(sql) if len(sql) <= SHORT_STATEMENT_CHARS else None
+        if counts is None or (counts.kind == "other" and sql not in (COMMITS if block else BEGINS)):
             return None
         if counts.detours:
             counts.detours -= 1
             return None
         return counts
 
-    def for_group(self, request: StatementRequest) -> StatementCounts | None:
-        """The statement's counts, if it may join a group. No other statement of the session may run or wait."""
-        if request.transaction or request.runs_ahead or self.standing.block is not None:
+    def way_of(self, counts: StatementCounts) -> Way | None:
+        """How a statement that has passed `if_short` runs; None if it must take the usual way after all."""
+        block = self.standing.block
+        if block is None:
+            return "at once" if counts.kind == "other" else "autocommit"
+        transaction = block.transaction
+        if counts.kind != "other":
+            return "at once" if block.holds_view else "open" if transaction is None else None
+        if block.deferral.has_notes or self.standing.cursors:
             return None
-        return self._if_short(request)
+        if transaction is None or not transaction.writes:
+            return "at once"
+        return "commit" if is_small(transaction) else None
+
+    def open(self, view: ReadView) -> None:
+        """Give the transaction its first view. Raises `InvalidCatalogNameError` if its database was dropped."""
+        block = self.standing.block or unreachable("only a transaction is opened")
+        block.open(self._runner.transaction(view, record_reads=not block.is_read_only))
 
     def shortcut(self, view: ReadView, *, writes: bool) -> Shortcut:
         """The shortcut for a group, with a new transaction in this session's database."""
         transaction = self._runner.transaction(view, record_reads=writes)
         return Shortcut(self._engine, transaction, self._runner.now(), self._runner.now, self._random)
 
-    def run_short(self, request: StatementRequest) -> StatementReply | None:
-        """Run a statement in the open transaction. Returns its only reply, or None if it must take the usual way."""
+    def run_short(self, request: StatementRequest, counts: StatementCounts) -> StatementReply | None:
+        """Run a statement whose way is "at once". Returns its only reply, or None if it must take the usual way."""
         standing = self.standing
         block = standing.block
-        if block is None or not block.holds_view or block.transaction is None or block.status is not _OPEN:
-            return None
-        if request.transaction not in (None, block.number) or (counts := self._if_short(request)) is None:
-            return None
+        if block is None:
+            self._explicit.begin(request.sequence, is_read_only=False)
+            return self.short_reply(request, BEGUN, request.floor)
+        if counts.kind == "other" or block.transaction is None:
+            return self.short_reply(
+                request, COMMITTED, block.transaction.version if block.transaction else request.floor
+            )
         transaction, hot = block.transaction, standing.hot_tables
         if self._shortcut is None:
             self._shortcut = Shortcut(self._engine, transaction, block.now, self._runner.now, self._random)
@@ -332,13 +352,20 @@ class Session:
         if result is None:
             counts.was_unfit()
             return None
-        self.began(request)
         return self.short_reply(request, result, transaction.version)
 
     def short_reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
-        """The reply to a statement that has taken the shortcut."""
-        return self._runner.done(request, result, version).reply
+        """End a statement that has taken the shortcut. Returns its reply."""
+        if result is COMMITTED:
+            self._shortcut = None
+            self.standing.use(self.standing.end_block())
+        return self._runner.last_reply(request, version, result.columns or None, result.rows, result.completion)
 
     def short_failure(self, request: StatementRequest, error: MyNodeError) -> StatementReply:
-        """The reply if its group got no view or no outcome."""
-        return self._runner.error(request, error, retryable=error.retryable).reply
+        """End a statement whose group got no view or no outcome, or a COMMIT that has lost a conflict."""
+        block, self._shortcut = self.standing.block, None
+        if request.sql in COMMITS:
+            self.standing.end_block()
+        elif block is not None:
+            block.fail()
+        return self._runner.error(request, error, retryable=error.retryable and block is None).reply

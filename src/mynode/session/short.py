@@ -4,8 +4,7 @@ Most statements read or write a few rows by key. Being able to wait, pause, retr
 times as much as their rows do. The shortcut can do none of this. If a statement needs it, the attempt is undone, and
 the statement takes the usual way through its session. So the shortcut never decides what a statement means.
 
-A statement in an open transaction runs there (`actors.sql_session`). Other statements share a transaction with similar
-ones that arrive at the same time (`actors.groups`).
+`actors.session_door` shows which statements try it, and where they run.
 """
 
 from __future__ import annotations
@@ -13,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import datetime
 from random import Random
-from typing import Final, NoReturn, cast
+from typing import Final, Literal, NoReturn, TypeAlias, cast
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import LANE_BATCH_BYTES, SHORT_RESULT_BYTES
+from mynode.base.limits import LANE_BATCH_BYTES, SHORT_RESULT_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
 from mynode.base.pausing import without_pause
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import changes_catalog
@@ -30,6 +29,32 @@ from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import python_types
+
+Way: TypeAlias = Literal["at once", "autocommit", "open", "commit"]
+
+
+def _spellings(*statements: str) -> frozenset[str]:
+    return frozenset(text + end for each in statements for text in (each, each.lower()) for end in ("", ";"))
+
+
+BEGINS: Final = _spellings("BEGIN", "BEGIN TRANSACTION", "START TRANSACTION", "BEGIN ISOLATION LEVEL SERIALIZABLE")
+COMMITS: Final = _spellings("COMMIT", "END")
+"""What drivers send. Other spellings take the usual way."""
+_PLANS_KEPT: Final = 16
+
+
+def is_small(transaction: Transaction) -> bool:
+    """Whether it may share an entry with other transactions.
+
+    It must not delete: tombstones stay for a number of entries, so sharing would multiply them.
+    """
+    writes = transaction.writes
+    return (
+        writes.size_bytes <= SHORT_TRANSACTION_BYTES
+        and len(transaction.reads) <= SHORT_TRANSACTION_READS
+        and None not in writes.values.values()
+        and not changes_catalog(transaction)
+    )
 
 
 class NeedsSessionError(MyNodeError):
@@ -59,8 +84,8 @@ class Shortcut:
         self._surroundings = now, random, clock
         self._no_numbers = Numbers(engine.numbers)
         self._most_bytes = transaction.writes.size_bytes + LANE_BATCH_BYTES
-        self._last: tuple[object, PreparedStatement] | None = None
-        """The plan of the last statement, after everything on which it depends except the catalog, see `setval`."""
+        self._plans: dict[str, tuple[object, PreparedStatement]] = {}
+        """The plans that have run here, by text, each after everything on which it depends except the catalog."""
 
     def read(self, standing: Standing, request: StatementRequest) -> WriteResult | None:
         """The result of a query; None if it must take the usual way."""
@@ -94,14 +119,17 @@ class Shortcut:
         if standing.block is not None:
             context.deferral = standing.block.deferral
         types = python_types(request.parameters)
-        key = (request.sql, types, request.parameter_types, request.known_columns, standing.meaning)
-        if self._last is not None and self._last[0] == key and not changes_catalog(self.transaction):
-            prepared = self._last[1]
+        key = (types, request.parameter_types, request.known_columns, standing.meaning)
+        known = self._plans.get(request.sql)
+        if known is not None and known[0] == key and not changes_catalog(self.transaction):  # as `setval` does
+            prepared = known[1]
             run = prepared.run_again(context)
         else:
             prepared = self._prepare(request, may_write=numbers is not self._no_numbers)
             run = prepared.run(context)
-            self._last = key, prepared
+            if len(self._plans) == _PLANS_KEPT:
+                self._plans.clear()
+            self._plans[request.sql] = key, prepared
         rows: list[Row] = []
         try:
             while True:

@@ -80,9 +80,8 @@ class Statistics:
             return self._known.get(shape.key)
         return found
 
-    def add(self, sql: str, seconds: float, rows: int, sqlstate: str | None) -> None:
+    def add(self, counts: StatementCounts, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
-        counts = self.counts_of(sql)
         counts.calls += 1
         counts.rows += rows
         counts.total_s += seconds
