@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator
+from itertools import repeat
 from typing import Final, assert_never
 
 import structlog
@@ -198,9 +199,10 @@ class RaftActor:
         events_ = self._precedence.admitted(self._events(batch, abandoned))
         # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
         clock_ms = None if self._clock is None else 1_000 * self._clock()
-        effects = self._core.step(events_, clock_ms, self._now_ms())
+        effects = self._core.step(events_, clock_ms, self._now_ms)
         self._precedence.grant(lambda: self._core.status().last_index)
-        self._answer_abandoned(abandoned, effects)
+        if abandoned:
+            self._answer_abandoned(abandoned, effects)
         self._carry_out(effects)
         return effects.more_committed
 
@@ -230,20 +232,20 @@ class RaftActor:
         readers: list[Reply[ReadView]] = []
         for message in batch:
             match message:
-                case FromPeer(sender, messages, refuse):
-                    self._streams[sender] = refuse
-                    steps += [events.Receive(sender, each) for each in messages]
-                case ProposeAsk(reply=reply) if self._is_disk_full:
-                    reply.answer(_disk_full())
-                case ProposeAsk(id_, command, reply):
-                    self._proposers[id_] = reply
-                    proposals.append(Proposal(id_, EntryKind.COMMAND, command))
-                case ReadAsk(reply):
-                    readers.append(reply)
-                case PersistDone(number):
-                    self._durable = number
+                case FromPeer():
+                    self._streams[message.sender] = message.refuse
+                    steps += map(events.Receive, repeat(message.sender), message.messages)
+                case PersistDone():
+                    self._durable = message.number
                     self._disk_is_busy = False
-                    steps.append(events.Persisted(number))
+                    steps.append(events.Persisted(message.number))
+                case ProposeAsk() if self._is_disk_full:
+                    message.reply.answer(_disk_full())
+                case ProposeAsk():
+                    self._proposers[message.id] = message.reply
+                    proposals.append(Proposal(message.id, EntryKind.COMMAND, message.command))
+                case ReadAsk():
+                    readers.append(message.reply)
                 case LoadDone(generation, first, entries):
                     steps.append(events.EntriesLoaded(generation, first, entries))
                 case DiskFull(is_full):
@@ -356,9 +358,11 @@ class RaftActor:
         if effects.committed:
             self._tracer.reached(Point.COMMITTED, effects.committed)
         # Send after the tracer has taken its notes, or a receiver's step could be dated before its cause.
-        self._send(effects.send)
-        self._loads.extend(effects.load)
-        self._cut_log()
+        if effects.send:
+            self._send(effects.send)
+        self._loads += effects.load
+        if self._checkpoint is not None:
+            self._cut_log(self._checkpoint)
         self._hand_to_log_store()
         if effects.send_after_persist:
             self._held.append((self._last_persist, effects.send_after_persist))
@@ -393,11 +397,9 @@ class RaftActor:
         while self._loads and self._log_store.post(self._loads[0]):
             self._loads.popleft()
 
-    def _cut_log(self) -> None:
+    def _cut_log(self, checkpoint: CheckpointDone) -> None:
         """After a checkpoint, delete the log entries that this node does not need and others are unlikely to."""
-        if self._checkpoint is None:
-            return
-        index, kept_after = self._checkpoint.index, self._checkpoint.log_needed_after
+        index, kept_after = checkpoint.index, checkpoint.log_needed_after
         self._checkpoint = None
         wanted_after = min(kept_after, index - self._log_margin_entries)
         others_want_after = self._core.log_wanted_after
@@ -470,8 +472,6 @@ class RaftActor:
         If the core has rejected the proposal, it was never in any log, and that answer says so. If this step commits
         it, state_machine will answer.
         """
-        if not abandoned:
-            return
         settled = {entry.proposal_id for entry in effects.committed} | {each.key for each in effects.rejected}
         for id_ in abandoned:
             if id_ not in settled and id_ in self._proposers:

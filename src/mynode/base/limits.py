@@ -228,7 +228,7 @@ MAX_APPEND_ENTRIES: Final = 1_024
 MAX_INFLIGHT_APPENDS: Final = 16
 """Unanswered append requests to one follower."""
 UNHURRIED_SENDS: Final = 2
-"""How often in a tick a leader sends entries or a commit index to a follower for which nobody waits."""
+"""How often between two heartbeats a leader sends entries or a commit index to a follower for which nobody waits."""
 MAX_UNCOMMITTED_BYTES: Final = 64 * MIB
 """Payload bytes of uncommitted entries. Beyond this, proposals are refused."""
 LOG_TAIL_BYTES: Final = 32 * MIB

@@ -32,7 +32,7 @@ For example, a client writes through node 1, the leader of three nodes. Each lin
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from random import Random
 from typing import assert_never
 
@@ -133,11 +133,13 @@ class RaftCore:
         """The term when the running step began."""
         self._announced: tuple[Term, Role, NodeId | None] = (self._state.term, Role.FOLLOWER, None)
 
-    def step(self, events: Sequence[Event], clock_ms: float | None = None, time_ms: int = 0) -> Effects:
+    def step(
+        self, events: Sequence[Event], clock_ms: float | None = None, time_ms: Callable[[], int] = lambda: 0
+    ) -> Effects:
         """Process events in order, ticks last, and return what the caller must do; see `Effects`.
 
         `clock_ms` is read after the events arrived, from a clock that also runs while the machine sleeps; only leases
-        use it. `time_ms` becomes `Entry.time_ms` of entries that a leader appends; no decision depends on it.
+        use it. `time_ms()` becomes `Entry.time_ms` of entries that a leader appends; no decision depends on it.
         """
         effects = self._state.effects = Effects()
         self._term_before = self._state.term
@@ -146,12 +148,12 @@ class RaftCore:
         ticks = 0
         for event in events:
             match event:
-                case Receive(sender, message):
-                    self._receive(sender, message)
-                case Propose(proposals):
-                    self._proposals.propose(proposals)
-                case Persisted(number):
-                    self._persisted(number)
+                case Receive():
+                    self._receive(event.sender, event.message)
+                case Persisted():
+                    self._persisted(event.number)
+                case Propose():
+                    self._proposals.propose(event.proposals)
                 case DeliveryPaused(paused):
                     self._delivery.paused = paused
                 case ReadIndex(token):

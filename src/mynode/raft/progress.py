@@ -41,7 +41,7 @@ class Progress:
         """The follower's acknowledgement was lost. An empty append makes the follower repeat it."""
         self.commit_sent: LogIndex = 0
         self.sends = 0
-        """The number of steps in this tick that sent the follower entries or a commit index."""
+        """The number of steps since the last heartbeat that sent the follower entries or a commit index."""
         self.has_clients_until = 0
         """Until this tick, its clients probably wait for entries."""
         self.heard_at = now

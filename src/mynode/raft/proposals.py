@@ -150,11 +150,11 @@ class Proposals:
 
     def append_if_time_fell(self) -> None:
         """This node leads, and the cluster's clock was set back: log the new time, even if nobody writes."""
-        if 0 < self._state.time_ms < self._last_time_ms - TIME_SAMPLE_MS:
+        if 0 < self._state.time_ms() < self._last_time_ms - TIME_SAMPLE_MS:
             self._append_own(EntryKind.NOOP, b"", b"")
 
     def _append_own(self, kind: EntryKind, id_: ProposalId, payload: bytes) -> None:
-        log, time_ms = self._state.log, self._state.time_ms
+        log, time_ms = self._state.log, self._state.time_ms()
         self._last_time_ms = time_ms
         entry = Entry(self._state.term, log.last_index + 1, kind, id_, payload, time_ms)
         log.append([entry])
@@ -165,7 +165,7 @@ class Proposals:
         if not proposals:
             return
         state = self._state
-        term, first, time_ms = state.term, state.log.last_index + 1, state.time_ms
+        term, first, time_ms = state.term, state.log.last_index + 1, state.time_ms()
         self._last_time_ms = time_ms
         entries = [
             Entry(term, index, proposal.kind, proposal.id, proposal.payload, time_ms)

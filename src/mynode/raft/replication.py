@@ -35,6 +35,7 @@ from mynode.raft.progress import Progress, ProgressState
 from mynode.raft.snapshots import SnapshotSender
 from mynode.raft.state import NodeState
 
+_REPLICATE: Final = ProgressState.REPLICATE
 _quickness: Final = attrgetter("answered_round", "heard_at", "match_index")
 _furthest: Final = attrgetter("match_index", "has_clients_until")
 """These sort peers by how soon they will probably answer a heartbeat, and an append."""
@@ -57,6 +58,7 @@ class Leadership:
         self.newest_round = 0
         """The number of the last heartbeat round that has begun."""
         self._next_heartbeat = state.now + state.config.heartbeat_ticks
+        self._commit_at_tick = state.commit
         self._transfer_to: NodeId | None = None
         self._transfer_until = 0
         self._transfer_told = False
@@ -75,10 +77,13 @@ class Leadership:
         Of several ticks in one step, only the last one sends heartbeats.
         """
         state = self._state
-        is_busy = any(progress.sends > state.config.unhurried_sends for progress in self.progress.values())
-        for progress in self.progress.values():
-            # While the leader stays busy, a follower that is not needed gets one message for each tick.
-            progress.sends = min(progress.sends, state.config.unhurried_sends - 1) if is_busy else 0
+        is_stalled, self._commit_at_tick = state.commit == self._commit_at_tick, state.commit
+        if is_stalled or state.now >= self._next_heartbeat:
+            most = state.config.unhurried_sends
+            is_busy = any(progress.sends > most for progress in self.progress.values())
+            for progress in self.progress.values():
+                # While the leader stays busy, a follower that is not needed gets one message with each heartbeat.
+                progress.sends = min(progress.sends, most - 1) if is_busy else 0
         if self._transfer_to is not None and state.now >= self._transfer_until:
             self._give_up_transfer(TransferRefusal.GIVEN_UP)
         if state.now >= self._next_heartbeat and is_last:
@@ -238,26 +243,23 @@ class Leadership:
         """Send every follower the entries it may get now. Followers at the same index share one message object.
 
         A message costs much more than an entry in it. So a busy leader hurries only where somebody waits (the "thrifty"
-        rule of Moraru et al. 2013). The other followers get everything with the next tick. With five nodes:
+        rule of Moraru et al. 2013). The other followers get everything with the next heartbeat. With five nodes:
 
         | follower                                    | gets entries       | gets the commit index              |
         |---------------------------------------------|--------------------|------------------------------------|
         | has clients, or takes over                  | at once            | at once                            |
-        | one of the two quickest, which are a quorum | at once            | with the next tick                 |
-        | any other                                   | with the next tick | with the next tick                 |
+        | one of the two quickest, which are a quorum | at once            | with the heartbeat                 |
+        | any other                                   | with the heartbeat | with the heartbeat                 |
 
-        If a quick follower fails, another one overtakes it with the next tick, and takes its place.
+        If a quick follower fails, a tick passes without a commit. Then all get their entries, and another
+        takes its place.
         """
         state = self._state
         requests: dict[LogIndex, AppendRequest] = {}
         sent, last_index = state.effects.send, state.log.last_index
         quorum: list[Progress] | None = None
         for progress in self.progress.values():
-            if (
-                progress.commit_sent == last_index
-                and progress.state is ProgressState.REPLICATE
-                and not progress.ask_again
-            ):
+            if progress.commit_sent == last_index and progress.state is _REPLICATE and not progress.ask_again:
                 continue
             before = len(sent)
             if self._is_in_a_hurry(progress):
@@ -278,7 +280,7 @@ class Leadership:
             progress.sends < state.config.unhurried_sends
             or progress.has_clients_until > state.now
             or progress.peer == self._transfer_to
-            or progress.state is not ProgressState.REPLICATE
+            or progress.state is not _REPLICATE
             or progress.next_index
             < max(state.log.tail_start, state.log.last_index - state.config.caught_up_entries // 2)
         )
@@ -293,7 +295,7 @@ class Leadership:
             state.send(progress.peer, request if commit == request.commit else replace(request, commit=commit))
             progress.ask_again = False
             progress.sent(request.prev_index + len(request.entries), commit)
-        if progress.state is not ProgressState.REPLICATE:
+        if progress.state is not _REPLICATE:
             return
         if progress.ask_again:
             progress.ask_again = False
@@ -305,12 +307,12 @@ class Leadership:
     def _send_commit(self, progress: Progress) -> None:
         state = self._state
         commit = min(state.commit, progress.match_index)
-        if commit > progress.commit_sent and progress.state is ProgressState.REPLICATE:
+        if commit > progress.commit_sent and progress.state is _REPLICATE:
             progress.commit_sent = commit
             state.send(progress.peer, Heartbeat(state.term, commit, 0))
 
     def _may_send(self, progress: Progress, last_index: LogIndex) -> bool:
-        if progress.state is ProgressState.REPLICATE:
+        if progress.state is _REPLICATE:
             return (
                 progress.next_index <= last_index and len(progress.inflight) < self._state.config.max_inflight_appends
             )

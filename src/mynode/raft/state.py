@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from random import Random
 
 from mynode.base.ids import Incarnation, LogIndex, NodeId, Term
@@ -36,7 +36,7 @@ class NodeState:
         self.leader: NodeId | None = None
         self.now = 0
         self.clock_ms: float | None = None
-        self.time_ms = 0
+        self.time_ms: Callable[[], int] = lambda: 0
         self.disk_silent_since: int | None = None
         """The tick since which persists have been waiting without any finishing; None if none are waiting."""
         self.log = Log(restored, config.log_tail_bytes)

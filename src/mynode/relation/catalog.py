@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from itertools import chain, count
 from typing import Any, Final, TypeAlias, TypeVar
 
@@ -260,8 +261,13 @@ def _database(source: ReadView | Transaction, number: DatabaseId, name: str) -> 
 
 def changes_catalog(transaction: Transaction) -> bool:
     """Whether the transaction has changed the catalog so far."""
-    database, written = transaction.database, transaction.writes.values
-    return bool(written) and (changed_key(database) in written or temporary_changed_key(database) in written)
+    written = transaction.writes.values
+    return bool(written) and not written.keys().isdisjoint(_changed_keys(transaction.database))
+
+
+@lru_cache
+def _changed_keys(database: DatabaseId) -> tuple[bytes, bytes]:
+    return changed_key(database), temporary_changed_key(database)
 
 
 def read_catalog(transaction: Transaction) -> None:

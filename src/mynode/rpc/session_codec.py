@@ -33,7 +33,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import astuple
-from itertools import chain
 from typing import Annotated, Any, Final, Literal, TypeAlias, TypeVar, assert_never
 
 import msgspec
@@ -203,17 +202,18 @@ def _rows(items: object) -> tuple[Row, ...]:
     return items
 
 
-def _check_parameters(rows: tuple[tuple[object, ...], ...]) -> None:
-    if (most := max(map(len, rows))) > MAX_PARAMETERS:
-        raise ProtocolViolationError(f"{most} parameters exceed the limit of {MAX_PARAMETERS}")
-    parameters = rows[0] if len(rows) == 1 else tuple(chain.from_iterable(rows))
-    if not _VALUE_TYPES.issuperset(map(type, parameters)):
-        raise ProtocolViolationError("a parameter is not a SQL value")
-    for value in parameters:
-        if type(value) is int and not _INT64_MIN <= value <= MAX_NUMBER:
-            raise ProtocolViolationError("an integer parameter has more than 64 bits")
-        if type(value) is tuple:
-            _check_array(value, 1)
+def _check_parameters(rows: tuple[tuple[Any, ...], ...]) -> None:
+    for row in rows:
+        if len(row) > MAX_PARAMETERS:
+            raise ProtocolViolationError(f"{len(row)} parameters exceed the limit of {MAX_PARAMETERS}")
+        for value in row:
+            kind = type(value)
+            if kind is int and not _INT64_MIN <= value <= MAX_NUMBER:
+                raise ProtocolViolationError("an integer parameter has more than 64 bits")
+            if kind is tuple:
+                _check_array(value, 1)
+            elif kind not in _VALUE_TYPES:
+                raise ProtocolViolationError("a parameter is not a SQL value")
 
 
 def _check_array(array: tuple[object, ...], depth: int) -> None:

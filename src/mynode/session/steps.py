@@ -24,7 +24,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.remote_errors import error_from_wire
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.machine.commands import Command, PartCommand, TransactionCommand
-from mynode.machine.outcomes import Committed, Conflicted, Outcome, Refused
+from mynode.machine.outcomes import Committed, Outcome, Refused
 from mynode.mvcc.keyspace import Areas
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -162,7 +162,7 @@ def _parts(writes: Sequence[KeyWrite]) -> Iterator[tuple[KeyWrite, ...]]:
 def propose_command(command: Command, head_start: HeadStart | None = None) -> Steps[Outcome]:
     """Propose an entry. Returns its outcome."""
     outcome = yield Propose(command, head_start)
-    if not isinstance(outcome, Committed | Conflicted | Refused):
+    if not isinstance(outcome, Outcome):
         raise AssertionError(f"a proposal was answered with {outcome}")
     return outcome
 
@@ -200,12 +200,14 @@ def encode_result(answer: WriteResult | SqlError) -> bytes:
     element is [rows affected, runs, notices: [the fields of each, ...]].
     """
     match answer:
-        case WriteResult(Completion(tag, rows_affected, runs, notices), columns, rows):
-            counts = rows_affected if runs == 1 and not notices else (rows_affected, runs, *_packable(notices))
-            if not columns:
-                return pack((tag, counts))
-            shape = [(column.name, column.type_name) for column in columns]
-            return pack((tag, counts, shape, [encode_record(row) for row in rows]))
+        case WriteResult():
+            done = answer.completion
+            is_plain = done.runs == 1 and not done.notices
+            counts = done.rows_affected if is_plain else (done.rows_affected, done.runs, *_packable(done.notices))
+            if not answer.columns:
+                return pack((done.tag, counts))
+            shape = [(column.name, column.type_name) for column in answer.columns]
+            return pack((done.tag, counts, shape, [encode_record(row) for row in answer.rows]))
         case SqlError():
             subject = () if answer.subject is None else (astuple(answer.subject),)
             return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
