@@ -97,3 +97,13 @@ async def end_the_slow_reader() -> None:
         assert parts[-1].error is not None
         assert parts[-1].error.sqlstate == "53200"
         assert await reader.execute("SELECT id FROM t") == [(1,)]
+
+
+async def test_a_transaction_ends_if_its_own_statement_has_used_up_the_memory(autojump_clock: MockClock) -> None:
+    with counted_turns(1_000_000):
+        async with opened() as (_, memory, client):
+            await client.execute("BEGIN")
+            memory.taken = LIMIT
+            await client.execute("INSERT INTO t VALUES (1, ?)", "x" * 600 * KIB)
+            with pytest.raises(QueryMemoryError):
+                await client.execute("COMMIT")

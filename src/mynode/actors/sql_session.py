@@ -157,7 +157,8 @@ class SqlSessionActor:
         """The row count and error code of the last final reply."""
         self._waits: Counter[str] = Counter()
         """How many ms the statement has waited, by the name of the effect; only if slow statements are logged."""
-        self._unwanted = 0
+        self._unwanted = range(1)
+        """The statements that were cancelled before they ran. A pipeline is cancelled in ascending order."""
         self._client_ms = 0
         self._limit_ms = inf
         self._is_interrupted = False
@@ -180,7 +181,7 @@ class SqlSessionActor:
 
     def _try_shortcut(self, request: StatementRequest, *, may_leave: bool) -> bool:
         """Returns whether the statement is done, or has left for a group; see `actors.session_door`."""
-        if self._stopping or request.sequence == self._unwanted or self._connection.overflow:
+        if self._stopping or request.sequence in self._unwanted or self._connection.overflow:
             return False
         if (counts := self._session.if_short(request)) is None or (way := self._session.way_of(counts)) is None:
             return False
@@ -196,7 +197,7 @@ class SqlSessionActor:
             self._cancelled_by_client = True
             self._interrupt()
         elif sequence > self._newest:
-            self._unwanted = sequence
+            self._unwanted = range(self._unwanted.start if sequence == self._unwanted.stop else sequence, sequence + 1)
             if self._door.ticket is not None and self._door.ticket.request.sequence == sequence:
                 self._door.recall()
 
@@ -282,7 +283,10 @@ class SqlSessionActor:
         if session.is_holding:
             self._give_back()
             self._idle_deadline = now + session.idle_timeout_s(self._timeouts.idle_in_transaction_s)
-            self._set_idle_alarm()
+            if self._is_out_of_memory or (now >= self._view_deadline and session.holds_view):
+                self._release_idle()
+            else:
+                self._set_idle_alarm()
         elif self._seat is not None:
             self._give_back()
 
@@ -328,7 +332,7 @@ class SqlSessionActor:
         self._current = None
         self._waits.clear()
         self._rows, self._sqlstate = 0, None
-        self._cancelled_by_client = request.sequence == self._unwanted
+        self._cancelled_by_client = request.sequence in self._unwanted
         self._is_interrupted = self._stopping or self._cancelled_by_client or not request.timeout_ms
         steps = paced(self._session.execute(request))
         if not self._session.holds_view:

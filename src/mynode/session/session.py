@@ -95,7 +95,8 @@ class Session:
         self._state_control = StateControl(runner, self._autocommit, engine)
 
     def end(self) -> None:
-        """Call this after the last statement."""
+        """Call this after the last statement. It releases the view, because this object may stay in memory for long."""
+        self._shortcut = self.standing.block = None
         self.standing.end()
 
     @property

@@ -1,7 +1,10 @@
 from __future__ import annotations
 
+from itertools import product
+
 from mynode.mvcc.readset import ReadSet
-from mynode.mvcc.validation import conflict
+from mynode.mvcc.validation import conflict, overwrites
+from mynode.mvcc.writeset import WriteSet
 from mynode.storage.tree import Tree, TreeEditor
 
 
@@ -49,3 +52,16 @@ def test_a_key_that_was_there_may_change_and_not_go() -> None:
 
 def test_a_deletion_that_the_view_has_seen_is_none_since() -> None:
     assert conflict(editor(), 5, ReadSet(present={b"m": None})) is None
+
+
+def test_overwrites_predicts_every_conflict() -> None:
+    keys = (b"a", b"b", b"m")
+    some: list[dict[bytes, None]] = [{}, *({key: None} for key in keys)]
+    ranges = [[], *([(low, high)] for low in keys for high in (*keys, None) if high is None or low < high)]
+    for key, value in product(keys, (None, b"", b"new")):
+        writes, changed = WriteSet(), editor()
+        writes.put(key, value)
+        changed.put(key, 6, value)
+        for parts in product(some, ranges, some):
+            reads = ReadSet(*parts)
+            assert overwrites(writes, reads) == (conflict(changed, 5, reads) is not None), (key, value, reads)

@@ -1,0 +1,113 @@
+"""Sessions whose statements reach a node together, so that they form groups."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from itertools import count
+from typing import Any
+
+import pytest
+import trio
+
+from mynode.actors.sql_session import DEFAULT_TIMEOUTS, Timeouts
+from mynode.base.pausing import counted_turns
+from mynode.session.api import Row, StatementReply, StatementRequest, Value
+from mynode.session.session import Session
+from mynode.session.statistics import Statistics
+from mynode.testing.in_process import InProcessCluster, SqlClient
+
+INSERT = "INSERT INTO t VALUES (?, 0)"
+COUNT = "SELECT count(*) FROM t"
+
+
+def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The statements that the shortcut has answered. Every statement tries it, however the last attempt went."""
+    answered: list[str] = []
+    reply = Session.short_reply
+
+    def noted(self: Session, request: StatementRequest, *others: Any) -> StatementReply:
+        answered.append(request.sql)
+        return reply(self, request, *others)
+
+    def known(self: Statistics, sql: str) -> object:
+        counts = self.counts_of(sql)
+        counts.detours = 0
+        return counts
+
+    monkeypatch.setattr(Session, "short_reply", noted)
+    monkeypatch.setattr(Statistics, "known", known)
+    return answered
+
+
+class Crowd:
+    """Numbered sessions on one connection to a follower, or to the only node. `other` is a session on the leader."""
+
+    def __init__(self, cluster: InProcessCluster, leader: int) -> None:
+        self.cluster = cluster
+        self.node_id = leader % len(cluster.nodes) + 1
+        self.node = cluster.nodes[self.node_id]
+        self.connection = self.node.front.connect()
+        self.other = SqlClient(cluster.nodes[leader])
+        self._sequences = count(1)
+
+    def request(self, session: int, sql: str, *parameters: Value) -> StatementRequest:
+        return StatementRequest(session.to_bytes(16), next(self._sequences), sql, parameters, 20_000, False, 0)
+
+    def inserts(self, *keys: int) -> list[StatementRequest]:
+        return [self.request(session, INSERT, key) for session, key in enumerate(keys)]
+
+    async def replies(self, number: int) -> list[StatementReply]:
+        replies: list[StatementReply] = []
+        while len(replies) < number:
+            replies += await self.connection.replies()
+        return replies
+
+    async def answers(self, number: int) -> list[list[Row] | str]:
+        """The rows or the SQLSTATE of the next replies, by session."""
+        replies = sorted(await self.replies(number), key=lambda reply: reply.session_id)
+        return [reply.error.sqlstate if reply.error else list(reply.rows) for reply in replies]
+
+    async def run(self, requests: Sequence[StatementRequest]) -> list[list[Row] | str]:
+        self.connection.submit(requests)
+        return await self.answers(len(requests))
+
+    async def open(self, sessions: int) -> None:
+        """The first statement of a session takes longer to arrive, so it could miss its group."""
+        await self.run([self.request(session, "SHOW timezone") for session in range(sessions)])
+
+    async def both(self, sql: str) -> list[list[Row] | str]:
+        return await self.run([self.request(0, sql), self.request(1, sql)])
+
+    async def script(self, session: int, script: str) -> list[list[Row] | str]:
+        return [(await self.run([self.request(session, sql)]))[0] for sql in script.split("; ")]
+
+    def isolate(self) -> None:
+        self.cluster.network.partition([self.node_id], sorted(self.cluster.nodes.keys() - {self.node_id}))
+
+    async def fall_behind(self) -> None:
+        """Isolate the node until it needs a snapshot. The leader must not keep its log for it."""
+        self.isolate()
+        for _ in range(60):
+            await self.other.execute(f"UPDATE t SET n = n + 1 RETURNING '{'x' * 200}'")
+        leader = self.cluster.nodes[await self.cluster.leader()]
+        for key in count(10):
+            if (await leader.status()).first_log_index > 10:
+                break
+            await self.other.execute(INSERT, key)
+            await trio.sleep(0.05)
+
+
+@asynccontextmanager
+async def crowd_on(size: int, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[Crowd]:
+    with counted_turns(1_000), trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            cluster = InProcessCluster(
+                size, seed=1, nursery=nursery, checkpoint_entries=10, segment_bytes=4_096, timeouts=timeouts
+            )
+            await cluster.start_all()
+            crowd = Crowd(cluster, await cluster.leader())
+            await crowd.script(0, "CREATE TABLE t (id INTEGER PRIMARY KEY, n BIGINT); CREATE SEQUENCE s")
+            await crowd.open(3)
+            yield crowd
+            nursery.cancel_scope.cancel()
