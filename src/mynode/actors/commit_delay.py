@@ -10,11 +10,13 @@ round, and hardly wait:
                              B ──C    B ──C     B ──C
 
 So COMMITs wait for the sessions that have committed recently. If these do not come, the next attempts become rarer.
+A COMMIT never waits longer than its transaction took, or a slow session would set the pace of all others.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
+from math import inf
 from typing import Final, Generic, TypeVar
 
 from mynode.actors.alarms import Alarms
@@ -36,36 +38,41 @@ class CommitDelay(Generic[T]):
         self._alarms = alarms
         self._release = release
         self._waiting: list[T] = []
+        self._senders: list[Hashable] = []
+        self._deadline = inf
         self._recent: dict[Hashable, float] = {}
-        """When each session has last sent a COMMIT."""
+        """When the last COMMIT of each session was released; if it still waits, when it arrived."""
         self._skips = self._penalty = 0
         """How many more groups do not wait, and how many will not after the next wait in vain."""
 
     def add(self, commits: list[T], sessions: list[Hashable], now: float) -> None:
         """These sessions have sent these COMMITs. `now` is Trio's time."""
-        had_waited = bool(self._waiting)
         self._waiting += commits
+        self._senders += sessions
+        shortest_s = now - max([self._recent.get(session, -inf) for session in sessions])
         self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
         self._recent.update(dict.fromkeys(sessions, now))
         expected = min(len(self._recent), ENOUGH_COMMITS)
         if self._skips or expected < FEWEST_SESSIONS:
             self._skips = max(0, self._skips - 1)
-            self._end()
+            self._end(now)
         elif len(self._waiting) >= expected:
             self._penalty //= 2
-            self._end()
-        elif not had_waited:
-            self._alarms.set(self._give_up, now + MOST_DELAY_S)
+            self._end(now)
+        else:
+            self._deadline = min(self._deadline, now + min(shortest_s, MOST_DELAY_S))
+            self._alarms.set(self._give_up, self._deadline)
 
     def close(self) -> None:
         """Release nothing more, because the node stops."""
         self._alarms.clear(self._give_up)
 
     def _give_up(self) -> None:
-        self._skips, self._penalty = self._penalty, min(2 * self._penalty + 1, _MOST_SKIPS)
-        self._end()
+        self._skips, self._penalty = self._penalty, min(2 * self._penalty + 2, _MOST_SKIPS)
+        self._end(self._deadline)
 
-    def _end(self) -> None:
+    def _end(self, now: float) -> None:
         self._alarms.clear(self._give_up)
-        group, self._waiting = self._waiting, []
+        self._recent.update(dict.fromkeys(self._senders, now))
+        group, self._waiting, self._senders, self._deadline = self._waiting, [], [], inf
         self._release(group)
