@@ -324,6 +324,15 @@ class Bursts(Sets):
         key = self._keys.take(random)
         return [("add", (key, next(self._numbers))) for _ in range(clients)], [("read", (key, None))] * clients
 
+    async def run(self, database: Database, function: str, asked: Value) -> Value:
+        """Every second set is written by transactions, whose COMMITs form groups."""
+        match function, asked:
+            case "add", (int(key), int(element)) if key % 2:
+                async with database.transaction() as execute:
+                    await execute(self._insert(key), key, element)
+                return asked
+        return await super().run(database, function, asked)
+
     def _insert(self, key: int) -> str:
         """In every third set, a statement reads its neighbor's row, so that groups conflict."""
         seen = "NULL" if key % 3 else "(SELECT element FROM burst WHERE set_id = $1 AND element = $2 - 1)"
