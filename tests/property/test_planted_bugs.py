@@ -145,7 +145,7 @@ BUGS = {
         Bug(
             "a group succeeds despite a conflict",
             GroupsActor,
-            "_write",
+            "_propose",
             "self._answer_if_applied(ticket, result, request, view)",
             "ticket.owner.finish(ticket, result, view.version, trio.current_time())",
         ),
