@@ -58,8 +58,13 @@ class RealFile:
 
     def read(self, offset: int, length: int) -> bytes:
         fd = self._open_fd()
-        with _typed_errors("read", self._name):
-            return read_fully(lambda at, count: os.pread(fd, count, at), offset, length)
+        try:
+            data = os.pread(fd, length, offset)
+            if len(data) < length:
+                data += read_fully(lambda at, count: os.pread(fd, count, at), offset + len(data), length - len(data))
+        except OSError as error:
+            raise disk_error(error, "read", self._name) from error
+        return data
 
     def write(self, offset: int, data: bytes) -> None:
         fd = self._open_fd()

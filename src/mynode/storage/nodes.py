@@ -12,16 +12,24 @@ gets the node of a reference from the tree's `NodeSource`. A tree that is wholly
 
 The leaf does not hold values longer than `LONG_VALUE_BYTES` itself, but a `LongValue` for each. So they need not be in
 memory, and they are not written again when another record of the leaf changes.
+
+A leaf that is read from the file for one key stays **packed**: it keeps the bytes of its page and that one record, which
+can be read and replaced. Any other use unpacks it. In a large table, most leaves are evicted before that happens. Their
+keys and records would be a hundred objects, which cost more to keep, copy and free than the page costs to read.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import count, pairwise
 from operator import itemgetter
-from typing import Final, NamedTuple, Protocol, TypeAlias, final
+from typing import Final, Protocol, TypeAlias, final
+
+import msgspec
 
 from mynode.base.errors import InvariantViolation
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.invariant import invariant
 
@@ -38,6 +46,9 @@ LONG_VALUE_BYTES: Final = 2 * 1024
 MAX_PART_BYTES: Final = 1024 * 1024
 """About how many bytes of long values a scan has in memory at once, unless a single value is longer."""
 
+decode_leaf: Final = msgspec.msgpack.Decoder(tuple[list[bytes], list[Record], list[tuple[bytes, Ref, int]]]).decode
+"""Keys, records and long values from the content of a page; see `pages.format`."""
+
 version_of = itemgetter(0)
 _edit_numbers: Iterator[int] = count(1)
 
@@ -47,7 +58,7 @@ def next_edit_number() -> int:
     return next(_edit_numbers)
 
 
-class Location(NamedTuple):
+class Location(Frozen, gc=False):
     """Where a node or a long value is stored: its reference, and how many pages it takes."""
 
     ref: Ref
@@ -102,6 +113,21 @@ class LongValue:
         return self._source.read_value(self.location.ref)
 
 
+class Packed(Frozen, gc=False):
+    """An encoded leaf with `fill` keys and no long values. `record` overrides the encoded record of `key`."""
+
+    content: bytes
+    fill: int
+    key: bytes
+    record: Record
+
+    def decode(self) -> tuple[list[bytes], list[Record]]:
+        """All keys and their records."""
+        keys, records, _ = decode_leaf(self.content)
+        records[bisect_left(keys, self.key)] = self.record
+        return keys, records
+
+
 @final
 class Leaf:
     """Keys in ascending order with their records.
@@ -111,9 +137,10 @@ class Leaf:
         location: where the node is in the page file; None while it is dirty.
         long: the long values by key, None if there never were any. Their records have an empty value instead.
         decoded: belongs to `mvcc.decoded`.
+        packed: unless this is None, `keys` and `records` are missing. A root is never packed.
     """
 
-    __slots__ = ("__weakref__", "decoded", "keys", "location", "long", "owner", "records")
+    __slots__ = ("__weakref__", "decoded", "keys", "location", "long", "owner", "packed", "records")
 
     def __init__(
         self, owner: int, keys: list[bytes], records: list[Record], long: dict[bytes, LongValue] | None = None
@@ -124,6 +151,19 @@ class Leaf:
         self.long = long
         self.decoded: object = None
         self.location: Location | None = None
+        self.packed: Packed | None = None
+
+    def pack(self, packed: Packed) -> Leaf:
+        """Replace the content of this new leaf, which nobody else uses yet. Returns the leaf."""
+        self.packed = packed
+        del self.keys, self.records
+        return self
+
+    def unpack(self) -> None:
+        """Provide `keys` and `records`. `packed` goes last, because another thread may be reading."""
+        if (packed := self.packed) is not None:
+            self.keys, self.records = packed.decode()
+            self.packed = None
 
     def newest_version(self) -> Version:
         """The newest version of a record in this leaf."""
@@ -131,10 +171,12 @@ class Leaf:
 
     def fill(self) -> int:
         """The number of keys."""
-        return len(self.keys)
+        return len(self.keys) if (packed := self.packed) is None else packed.fill
 
     def copy(self, owner: int) -> Leaf:
         """A copy that the edit `owner` can change."""
+        if (packed := self.packed) is not None:
+            return Leaf(owner, [], []).pack(packed)
         return Leaf(owner, self.keys[:], self.records[:], self.long and self.long.copy())
 
     def split(self, at: int) -> tuple[bytes, Leaf]:
@@ -173,7 +215,7 @@ class Inner:
 
     __slots__ = ("children", "location", "newest", "owner", "separators")
 
-    def __init__(self, owner: int, separators: list[bytes], children: list[Node | Ref], newest: list[Version]) -> None:
+    def __init__(self, owner: int, separators: tuple[bytes, ...], children: list[Node | Ref], newest: list[Version]) -> None:
         self.owner = owner
         self.separators = separators
         self.children = children
@@ -190,13 +232,13 @@ class Inner:
 
     def copy(self, owner: int) -> Inner:
         """A copy that the edit `owner` can change."""
-        return Inner(owner, self.separators[:], self.children[:], self.newest[:])
+        return Inner(owner, self.separators, self.children[:], self.newest[:])
 
     def split(self, at: int) -> tuple[bytes, Inner]:
         """Move everything from child `at` on into a new right neighbour; returns the separator and that neighbour."""
         separator = self.separators[at - 1]
         right = Inner(self.owner, self.separators[at:], self.children[at:], self.newest[at:])
-        del self.separators[at - 1 :]
+        self.separators = self.separators[: at - 1]
         del self.children[at:]
         del self.newest[at:]
         return separator, right
@@ -216,8 +258,7 @@ def absorb(left: Node, separator: bytes, right: Node) -> None:
         if right.long:
             left.long = {**(left.long or {}), **right.long}
     elif isinstance(left, Inner) and isinstance(right, Inner):
-        left.separators.append(separator)
-        left.separators += right.separators
+        left.separators += (separator, *right.separators)
         left.children += right.children
         left.newest += right.newest
     else:
@@ -238,7 +279,7 @@ class Epoch:
 
 
 class NodeSource(dict[Ref, Node]):
-    """The clean nodes that are in memory, by reference. Subclasses load the others in `__missing__`.
+    """The clean nodes that are in memory, by reference. Subclasses load the others in `load`.
 
     Attributes:
         epoch: the current epoch.
@@ -253,6 +294,10 @@ class NodeSource(dict[Ref, Node]):
         self.dirty_since = 0
 
     def __missing__(self, ref: Ref) -> Node:
+        return self.load(ref)
+
+    def load(self, ref: Ref, key: bytes | None = None) -> Node:
+        """The node of a reference that is not in the dict. `key` is given if the caller wants only that record."""
         raise InvariantViolation("a tree in memory has no references to pages")
 
 

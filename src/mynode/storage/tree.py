@@ -32,6 +32,7 @@ from mynode.storage.nodes import (
     LongValue,
     Node,
     NodeSource,
+    Packed,
     Record,
     Ref,
     Replaced,
@@ -75,7 +76,11 @@ class TreeReader:
         node = self.root
         while isinstance(node, Inner):
             child = node.children[bisect_right(node.separators, key)]
-            node = self._nodes[child] if isinstance(child, int) else child
+            node = (self._nodes.get(child) or self._nodes.load(child, key)) if isinstance(child, int) else child
+        if (packed := node.packed) is not None:
+            if packed.key == key:
+                return packed.record
+            node.unpack()
         keys = node.keys
         slot = bisect_left(keys, key)
         if slot < len(keys) and keys[slot] == key:
@@ -162,7 +167,10 @@ class TreeReader:
 
     def _child(self, parent: Inner, slot: int) -> Node:
         child = parent.children[slot]
-        return self._nodes[child] if isinstance(child, int) else child
+        node = self._nodes[child] if isinstance(child, int) else child
+        if isinstance(node, Leaf):
+            node.unpack()
+        return node
 
 
 @final
@@ -264,6 +272,7 @@ class Tree(TreeReader):
                 children = node.children[first : last + 1]
                 stack.append(reversed(children) if reverse else iter(children))
             else:
+                node.unpack()
                 keys = node.keys
                 if keys and low <= keys[0] and (high is None or keys[-1] < high):
                     yield node, 0, len(keys)
@@ -352,6 +361,11 @@ class TreeEditor(TreeReader):
             if child.owner != owner:
                 child = node.children[slot] = self._copy(child)
             node = child
+        if (packed := node.packed) is not None:
+            if packed.key == key and long is None and packed.record[0] <= version:
+                node.packed = Packed(packed.content, packed.fill, key, (version, value))
+                return
+            node.unpack()
         keys = node.keys
         slot = bisect_left(keys, key)
         if slot < len(keys) and keys[slot] == key:
@@ -446,10 +460,10 @@ class TreeEditor(TreeReader):
             separator, right = node.split(at)
             if not path:
                 marks = [node.newest_version(), right.newest_version()]
-                self.root = Inner(self._owner, [separator], [node, right], marks)
+                self.root = Inner(self._owner, (separator,), [node, right], marks)
                 return
             parent, slot = path.pop()
-            parent.separators.insert(slot, separator)
+            parent.separators = (*parent.separators[:slot], separator, *parent.separators[slot:])
             parent.children.insert(slot + 1, right)
             parent.newest[slot] = node.newest_version()
             parent.newest.insert(slot + 1, right.newest_version())
@@ -481,14 +495,15 @@ class TreeEditor(TreeReader):
         | 15 and 40   | 27 and 28  | a node of 55 would soon be split again; the separator between the two changes    |
         """
         left, right = self._own_child(parent, slot), self._child(parent, slot + 1)
-        separator = parent.separators[slot]
+        separators = list(parent.separators)
         if right.owner != self._owner:
             self._drop(right)
-        absorb(left, separator, right)
+        absorb(left, separators[slot], right)
         if left.fill() <= MERGE_FILL:
-            del parent.separators[slot], parent.children[slot + 1], parent.newest[slot + 1]
+            del separators[slot], parent.children[slot + 1], parent.newest[slot + 1]
         else:
-            parent.separators[slot], right = left.split(left.fill() // 2)
+            separators[slot], right = left.split(left.fill() // 2)
             parent.children[slot + 1] = right
             parent.newest[slot + 1] = right.newest_version()
+        parent.separators = tuple(separators)
         parent.newest[slot] = left.newest_version()

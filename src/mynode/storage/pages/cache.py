@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from threading import Lock
 from typing import Final
 
-from mynode.storage.nodes import Leaf, Node, NodeSource, Ref
+from mynode.storage.nodes import Inner, Leaf, Node, NodeSource, Ref
 from mynode.storage.pages.format import PAGE_BYTES
 from mynode.storage.pages.page_file import PageFile
 
@@ -16,7 +16,7 @@ _CHILD_BYTES: Final = 150
 
 
 def memory_bytes(node: Node) -> int:
-    """About how many bytes of memory a clean node takes."""
+    """About how many bytes of memory a clean node takes. A packed leaf counts in full, as it may be unpacked."""
     assert node.location is not None
     each = _LEAF_RECORD_BYTES if isinstance(node, Leaf) else _CHILD_BYTES
     return node.location.pages * PAGE_BYTES + each * node.fill()
@@ -37,6 +37,9 @@ class NodeCache(NodeSource):
     | C is used                | C     | B D   |
     | E is read: B is evicted  | C E   | D     |
 
+    Inner nodes are evicted only if they take more than half of the room. So a random key costs one read of the file,
+    even in a tree that is much larger than the cache.
+
     A lock protects the bookkeeping, because a checkpoint adds nodes from its thread while others read. A hit needs no
     lock.
 
@@ -44,7 +47,7 @@ class NodeCache(NodeSource):
     and at most `limit_bytes`.
     """
 
-    __slots__ = ("_file", "_lock", "_old", "_sweep", "bytes", "limit_bytes", "misses")
+    __slots__ = ("_file", "_inner_bytes", "_lock", "_old", "_sweep", "bytes", "limit_bytes", "misses")
 
     def __init__(self, file: PageFile, limit_bytes: int) -> None:
         super().__init__()
@@ -56,48 +59,64 @@ class NodeCache(NodeSource):
         self._lock = Lock()
         self._old: dict[Ref, Node] = {}
         self._sweep: Iterator[Ref] = iter(())
+        self._inner_bytes = 0
 
-    def __missing__(self, ref: Ref) -> Node:
+    def load(self, ref: Ref, key: bytes | None = None) -> Node:
+        """See `NodeSource.load`."""
         with self._lock:
-            node = self.get(ref)  # another thread may have been here first
-            if node is None:
-                node = self._old.pop(ref, None)
-                if node is None:
-                    node = self._file.read_node(ref)
-                    self.misses += 1
-                    self.bytes += memory_bytes(node)
+            node = self.get(ref) or self._old.pop(ref, None)  # another thread may have been here first
+            if node is not None:
                 self[ref] = node
-                self._make_room()
+                return node
+            node = self._file.read_node(ref, key)
+            self.misses += 1
+            self._enter(ref, node)
+            self._make_room()
         return node
 
     def add(self, node: Node) -> None:
         """Add a node that has just been written and so has become clean."""
         assert node.location is not None
         with self._lock:
-            self[node.location.ref] = node
-            self.bytes += memory_bytes(node)
+            self._enter(node.location.ref, node)
             self._make_room()
 
     def discard(self, ref: Ref) -> None:
-        """Forget the node of `ref`, because its page is about to be reused."""
+        """Forget the node of `ref`, because it was replaced or its page is about to be reused."""
         with self._lock:
-            node = self.pop(ref, None) or self._old.pop(ref, None)
-            if node is not None:
-                self.bytes -= memory_bytes(node)
+            self._evict(ref)
+
+    def _enter(self, ref: Ref, node: Node) -> None:
+        self[ref] = node
+        size = memory_bytes(node)
+        self.bytes += size
+        if isinstance(node, Inner):
+            self._inner_bytes += size
+
+    def _evict(self, ref: Ref) -> None:
+        node = self.pop(ref, None) or self._old.pop(ref, None)
+        if node is not None:
+            size = memory_bytes(node)
+            self.bytes -= size
+            if isinstance(node, Inner):
+                self._inner_bytes -= size
 
     def _make_room(self) -> None:
         while self.bytes > self.limit_bytes:
-            for ref in self._sweep:
-                node = self._old.pop(ref, None)
-                if node is not None:
-                    self.bytes -= memory_bytes(node)
-                    break
-            else:
+            ref = next(self._sweep, None)
+            if ref is None:
                 self._old = dict(self)
                 self._sweep = iter(list(self._old))
                 self.clear()
+            elif (node := self._old.get(ref)) is not None:
+                if isinstance(node, Inner) and 2 * self._inner_bytes <= self.limit_bytes:
+                    self[ref] = self._old.pop(ref)
+                else:
+                    self._evict(ref)
 
     def check_invariants(self) -> None:
-        """Fail if the counted size is wrong or exceeds the limit."""
+        """Fail if a counted size is wrong or exceeds the limit."""
         assert not self.keys() & self._old.keys()
-        assert self.bytes == sum(map(memory_bytes, (*self.values(), *self._old.values()))) <= self.limit_bytes
+        nodes = (*self.values(), *self._old.values())
+        assert self.bytes == sum(map(memory_bytes, nodes)) <= self.limit_bytes
+        assert self._inner_bytes == sum(memory_bytes(node) for node in nodes if isinstance(node, Inner))

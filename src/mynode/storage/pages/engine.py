@@ -10,7 +10,7 @@ from mynode.base.disk import Disk
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Term
 from mynode.base.invariant import invariant
-from mynode.storage.nodes import Epoch, Leaf, Replaced, next_edit_number
+from mynode.storage.nodes import Epoch, Leaf, Location, Replaced, next_edit_number
 from mynode.storage.pages.cache import NodeCache
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.pages.format import FILE_NAME, LogPoint, Meta
@@ -152,6 +152,9 @@ class PageEngine:
         if tree is not self._tree:
             invariant(tree.base_edit_number == self._tree.edit_number, "a tree follows the one it was made from")
             invariant(tree.epoch is self._nodes.epoch, "no checkpoint begins in the middle of an edit")
+            for item in tree.replaced:
+                if isinstance(item, Location):
+                    self._nodes.discard(item.ref)  # Older views can read it again.
             self._replaced += tree.replaced
             tree.replaced.clear()
             self._tree = tree

@@ -56,18 +56,21 @@ raft log, which is kept from there on, has the rest.
 from __future__ import annotations
 
 import struct
+from bisect import bisect_left
 from collections.abc import Iterable
 from enum import IntEnum
+from operator import itemgetter
 from typing import Any, Final
 
 import google_crc32c
 import msgpack
+import msgspec
 
 from mynode.base.errors import CorruptionError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, Term
+from mynode.base.ids import LogIndex, Term, Version
 from mynode.base.invariant import invariant
-from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Location, LongValue, Node, Ref, ValueSource
+from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Location, LongValue, Node, Packed, Ref, ValueSource, decode_leaf
 
 FORMAT_VERSION: Final = 2
 FILE_NAME: Final = "tree.pages"
@@ -218,6 +221,9 @@ def _unpack(content: bytes, page: int) -> Any:
 
 # --- nodes ----------------------------------------------------------------------------------------------------------
 
+_encode: Final = msgspec.msgpack.Encoder().encode
+_decode_inner: Final = msgspec.msgpack.Decoder(tuple[tuple[bytes, ...], list[Any], list[Version]]).decode
+
 
 def written(item: LongValue | Node) -> Location:
     """The location of a node or value that has been written."""
@@ -228,35 +234,39 @@ def written(item: LongValue | Node) -> Location:
 
 def encode_leaf(leaf: Leaf) -> tuple[bytes, bool]:
     """The leaf's content in the file, and whether it has tombstones."""
-    long = [(key, written(value).ref, value.length) for key, value in sorted((leaf.long or {}).items())]
-    content: bytes = msgpack.packb((leaf.keys, leaf.records, long))
-    return content, any(value is None for _, value in leaf.records)
+    long = [(key, written(value).ref, value.length) for key, value in sorted(leaf.long.items())] if leaf.long else []
+    keys, records = (leaf.keys, leaf.records) if (packed := leaf.packed) is None else packed.decode()
+    return _encode((keys, records, long)), None in map(itemgetter(1), records)
 
 
 def encode_inner(inner: Inner) -> tuple[bytes, bool]:
     """The node's content in the file, and whether there are tombstones below it. All its children must be refs."""
     refs = [child for child in inner.children if isinstance(child, int)]
     invariant(len(refs) == len(inner.children), "children are written before their parent")
-    content: bytes = msgpack.packb((inner.separators, refs, inner.newest))
-    return content, any(ref & HAS_TOMBSTONES for ref in refs)
+    return _encode((inner.separators, refs, inner.newest)), any(ref & HAS_TOMBSTONES for ref in refs)
 
 
-def decode_node(kind: Kind, content: bytes, location: Location, source: ValueSource) -> Node:
-    """The node at `location`.
+def decode_node(kind: Kind, content: bytes, location: Location, source: ValueSource, wanted: bytes | None = None) -> Node:
+    """The node at `location`. A leaf stays packed if it has the key `wanted` and no long values.
 
     Raises:
         CorruptionError: the run is not a node, or cannot be decoded.
     """
-    page = page_of(location.ref)
-    if kind not in (Kind.LEAF, Kind.INNER):
-        raise wrong_kind(page, kind)
-    first, second, third = _unpack(content, page)
     node: Node
-    if kind is Kind.LEAF:
-        long = {key: LongValue.stored(Location(ref, pages_of(length)), length, source) for key, ref, length in third}
-        node = Leaf(0, list(first), list(second), long or None)
-    else:
-        node = Inner(0, list(first), list(second), list(third))
+    try:
+        if kind is Kind.LEAF:
+            keys, records, long = decode_leaf(content)
+            node = Leaf(0, keys, records)
+            if long:
+                node.long = {key: LongValue.stored(Location(ref, pages_of(size)), size, source) for key, ref, size in long}
+            elif wanted is not None and (slot := bisect_left(keys, wanted)) < len(keys) and keys[slot] == wanted:
+                node.pack(Packed(content, len(keys), wanted, records[slot]))
+        elif kind is Kind.INNER:
+            node = Inner(0, *_decode_inner(content))
+        else:
+            raise wrong_kind(page_of(location.ref), kind)
+    except msgspec.DecodeError as error:
+        raise _damaged(page_of(location.ref), "the page's content cannot be decoded") from error
     node.location = location
     return node
 

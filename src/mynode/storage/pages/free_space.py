@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict, defaultdict
 from collections.abc import Iterable
 
 from mynode.base.invariant import invariant
@@ -20,7 +21,8 @@ class FreeSpace:
         """How many pages are free."""
         self._length_at: dict[int, int] = {}
         self._start_before: dict[int, int] = {}
-        self._starts_by_length: dict[int, dict[int, None]] = {}
+        self._starts_by_length: dict[int, OrderedDict[int, None]] = defaultdict(OrderedDict)
+        """A plain dict would step over all deleted entries each time it looks for the first."""
         for extent in extents:
             self.release(extent)
 
@@ -64,7 +66,7 @@ class FreeSpace:
     def _put_in(self, start: int, length: int) -> None:
         self._length_at[start] = length
         self._start_before[start + length] = start
-        self._starts_by_length.setdefault(length, {})[start] = None
+        self._starts_by_length[length][start] = None
         self.pages += length
 
     def _take_out(self, start: int, length: int) -> None:

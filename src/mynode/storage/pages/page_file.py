@@ -28,6 +28,7 @@ from mynode.storage.pages.format import (
 )
 
 _NEW_FILE = FILE_NAME + ".new"
+_MOST_EXPECTED_PAGES = 4
 
 
 class PageFile:
@@ -40,6 +41,8 @@ class PageFile:
     def __init__(self, file: File) -> None:
         self._file = file
         self._failure: DiskError | None = None
+        self._expected_pages = 1
+        """A ref does not say how long its run is. But most leaves are as long as the last, so one read is enough."""
 
     @classmethod
     def create(cls, disk: Disk) -> PageFile:
@@ -63,7 +66,7 @@ class PageFile:
         found: list[Meta | CorruptionError] = []
         for page in range(META_PAGES):
             try:
-                found.append(decode_meta(self._read(page, 1), page))
+                found.append(decode_meta(self._file.read(page * PAGE_BYTES, PAGE_BYTES), page))
             except CorruptionError as error:
                 # The traceback refers to this list: with it, all callers' frames would live until a cycle collection.
                 found.append(error.with_traceback(None))
@@ -81,15 +84,15 @@ class PageFile:
             raise next(error for error in found if isinstance(error, CorruptionError))
         return max(valid, key=lambda meta: meta.checkpoint)
 
-    def read_node(self, ref: Ref) -> Node:
-        """The node that `ref` refers to.
+    def read_node(self, ref: Ref, wanted: bytes | None = None) -> Node:
+        """The node that `ref` refers to; see `decode_node` for `wanted`.
 
         Raises:
             CorruptionError: the node is damaged.
             DiskError: the disk failed.
         """
         kind, content, pages = self.read_run(ref)
-        return decode_node(kind, content, Location(ref, pages), self)
+        return decode_node(kind, content, Location(ref, pages), self, wanted)
 
     def read_value(self, ref: Ref) -> bytes:
         """The long value that `ref` refers to. Raises the same errors as `read_node`."""
@@ -112,14 +115,13 @@ class PageFile:
     def read_run(self, ref: Ref) -> tuple[Kind, bytes, int]:
         """Kind, content and number of pages of the run that `ref` refers to. Raises the same errors as `read_node`."""
         page = page_of(ref)
-        data = self._read(page, 1)
+        data = self._file.read(page * PAGE_BYTES, self._expected_pages * PAGE_BYTES)
         pages = run_pages(data, page)
-        if pages > 1:
-            data += self._read(page + 1, pages - 1)
-        return *decode_run(data, page, ref), pages
-
-    def _read(self, page: int, pages: int) -> bytes:
-        return self._file.read(page * PAGE_BYTES, pages * PAGE_BYTES)
+        if len(data) < pages * PAGE_BYTES:
+            data += self._file.read(page * PAGE_BYTES + len(data), pages * PAGE_BYTES - len(data))
+        self._expected_pages = pages if pages <= _MOST_EXPECTED_PAGES else 1
+        kind, content = decode_run(data, page, ref)
+        return kind, content, pages
 
     def read_bytes(self, offset: int, length: int) -> bytes:
         """Bytes of the file, without any check; fewer than `length` only at the file's end. Raises `DiskError`."""
@@ -139,18 +141,23 @@ class PageFile:
             DiskError: the disk failed; the file cannot be written any more.
         """
         data, location = encode_run(page, kind, content, tombstones=tombstones)
-        with self._poisoned_by_failure():
+        self.check_usable()
+        try:
             self._file.write(page * PAGE_BYTES, data)
+        except DiskError as error:
+            if not isinstance(error, DiskFullError):
+                self._failure = error
+            raise
         return location
 
     def sync(self) -> None:
         """Make all writes durable. Raises `DiskError`; the file cannot be written any more then."""
-        with self._poisoned_by_failure(also_full=True):
+        with self._poisoned_by_failure():
             self._file.sync()
 
     def write_meta(self, meta: Meta) -> None:
         """Write the meta and make it durable. Raises the same errors as `sync`."""
-        with self._poisoned_by_failure(also_full=True):
+        with self._poisoned_by_failure():
             self._file.write(meta.checkpoint % META_PAGES * PAGE_BYTES, encode_meta(meta))
             self._file.sync()
 
@@ -160,13 +167,12 @@ class PageFile:
             raise self._failure
 
     @contextmanager
-    def _poisoned_by_failure(self, *, also_full: bool = False) -> Iterator[None]:
+    def _poisoned_by_failure(self) -> Iterator[None]:
         self.check_usable()
         try:
             yield
         except DiskError as error:
-            if also_full or not isinstance(error, DiskFullError):
-                self._failure = error
+            self._failure = error
             raise
 
     def close(self) -> None:
