@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hypothesis import given
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
@@ -42,6 +43,7 @@ class PageEngineMachine(RuleBasedStateMachine):
         index = self.engine.applied_index + 1
         editor = self.engine.tree.edit()
         for key, value in edits.items():
+            assert editor.get(key) == self.model.get(key)
             editor.put(key, index, value)
             self.model[key] = (index, value)
         self._adopt(editor.commit(), index)
@@ -144,3 +146,27 @@ class PageEngineMachine(RuleBasedStateMachine):
 
 TestPageEngine = PageEngineMachine.TestCase
 TestPageEngine.settings = examples(60, stateful_step_count=40)
+
+
+@examples(60)
+@given(st.lists(st.tuples(st.sampled_from(["get", "put", "remove", "checkpoint"]), keys, values), min_size=10))
+def test_packed_leaves_behave_like_the_others(steps: list[tuple[str, bytes, bytes | None]]) -> None:
+    machine = PageEngineMachine()
+    machine.put({b"%03d" % number: b"%d" % number for number in range(400) if number % 10})
+    machine.begin_checkpoint()
+    machine.commit()
+    machine.restart(power_loss=False)
+    for step, key, value in steps:
+        machine.open_view()
+        if step == "put":
+            machine.put({key: value})
+        elif step == "remove":
+            machine.remove_many(int(key), 40, 1)
+        elif step == "checkpoint":
+            machine.engine.checkpoint()
+        assert machine.engine.tree.get(key) == machine.model.get(key)
+    machine.engine.checkpoint()
+    assert_sound(machine.disk)
+    assert state_of(PageEngine.open_read_only(machine.disk).tree) == machine.model
+    assert all(state_of(tree) == state for tree, state in machine.views)
+    machine.teardown()

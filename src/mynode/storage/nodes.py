@@ -13,9 +13,9 @@ gets the node of a reference from the tree's `NodeSource`. A tree that is wholly
 The leaf does not hold values longer than `LONG_VALUE_BYTES` itself, but a `LongValue` for each. So they need not be in
 memory, and they are not written again when another record of the leaf changes.
 
-A leaf that is read from the file for one key stays **packed**: it keeps the bytes of its page and that one record, which
-can be read and replaced. Any other use unpacks it. In a large table, most leaves are evicted before that happens. Their
-keys and records would be a hundred objects, which cost more to keep, copy and free than the page costs to read.
+A leaf that is read from the file for one key stays **packed**: it keeps the bytes of its page and that one record,
+which can be read and replaced. Any other use unpacks it. In a large table, most leaves are evicted before that happens.
+Their keys and records would be a hundred objects, which cost more to keep, copy and free than the page costs to read.
 """
 
 from __future__ import annotations
@@ -113,6 +113,7 @@ class LongValue:
         return self._source.read_value(self.location.ref)
 
 
+@final
 class Packed(Frozen, gc=False):
     """An encoded leaf with `fill` keys and no long values. `record` overrides the encoded record of `key`."""
 
@@ -153,11 +154,13 @@ class Leaf:
         self.location: Location | None = None
         self.packed: Packed | None = None
 
-    def pack(self, packed: Packed) -> Leaf:
-        """Replace the content of this new leaf, which nobody else uses yet. Returns the leaf."""
-        self.packed = packed
-        del self.keys, self.records
-        return self
+    @classmethod
+    def from_packed(cls, owner: int, packed: Packed) -> Leaf:
+        """A packed leaf."""
+        leaf = cls(owner, [], [])
+        leaf.packed = packed
+        del leaf.keys, leaf.records
+        return leaf
 
     def unpack(self) -> None:
         """Provide `keys` and `records`. `packed` goes last, because another thread may be reading."""
@@ -176,7 +179,7 @@ class Leaf:
     def copy(self, owner: int) -> Leaf:
         """A copy that the edit `owner` can change."""
         if (packed := self.packed) is not None:
-            return Leaf(owner, [], []).pack(packed)
+            return Leaf.from_packed(owner, packed)
         return Leaf(owner, self.keys[:], self.records[:], self.long and self.long.copy())
 
     def split(self, at: int) -> tuple[bytes, Leaf]:
@@ -215,7 +218,9 @@ class Inner:
 
     __slots__ = ("children", "location", "newest", "owner", "separators")
 
-    def __init__(self, owner: int, separators: tuple[bytes, ...], children: list[Node | Ref], newest: list[Version]) -> None:
+    def __init__(
+        self, owner: int, separators: tuple[bytes, ...], children: list[Node | Ref], newest: list[Version]
+    ) -> None:
         self.owner = owner
         self.separators = separators
         self.children = children
@@ -279,7 +284,7 @@ class Epoch:
 
 
 class NodeSource(dict[Ref, Node]):
-    """The clean nodes that are in memory, by reference. Subclasses load the others in `load`.
+    """The clean nodes that are in memory, by reference. Subclasses load the others in `__missing__`.
 
     Attributes:
         epoch: the current epoch.
@@ -294,11 +299,11 @@ class NodeSource(dict[Ref, Node]):
         self.dirty_since = 0
 
     def __missing__(self, ref: Ref) -> Node:
-        return self.load(ref)
-
-    def load(self, ref: Ref, key: bytes | None = None) -> Node:
-        """The node of a reference that is not in the dict. `key` is given if the caller wants only that record."""
         raise InvariantViolation("a tree in memory has no references to pages")
+
+    def look_up(self, ref: Ref, _key: bytes, /) -> Node | Packed:
+        """Like `self[ref]`, for a caller that wants one key. A `Packed` result has the record of that key."""
+        return self[ref]
 
 
 def check_node_shape(node: Node, low: bytes | None, high: bytes | None, fewest: int, most: int) -> None:

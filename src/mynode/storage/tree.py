@@ -76,7 +76,12 @@ class TreeReader:
         node = self.root
         while isinstance(node, Inner):
             child = node.children[bisect_right(node.separators, key)]
-            node = (self._nodes.get(child) or self._nodes.load(child, key)) if isinstance(child, int) else child
+            if isinstance(child, int):
+                found = self._nodes.get(child) or self._nodes.look_up(child, key)
+                if type(found) is Packed:
+                    return found.record
+                child = found
+            node = child
         if (packed := node.packed) is not None:
             if packed.key == key:
                 return packed.record

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterator
 from threading import Lock
 from typing import Final
 
-from mynode.storage.nodes import Inner, Leaf, Node, NodeSource, Ref
-from mynode.storage.pages.format import PAGE_BYTES
+from mynode.base.limits import MIB
+from mynode.storage.nodes import Inner, Leaf, Location, Node, NodeSource, Packed, Ref
+from mynode.storage.pages.format import PAGE_BYTES, decode_node, decode_packed, pages_of
 from mynode.storage.pages.page_file import PageFile
 
 _LEAF_RECORD_BYTES: Final = 200
 _CHILD_BYTES: Final = 150
 """Measured: the memory that Python's objects for a record or a child take besides the content."""
+MISSES_PER_ADMISSION: Final = 32
+_LIMIT_BYTES_PER_VISITOR: Final = 4 * MIB
 
 
 def memory_bytes(node: Node) -> int:
@@ -37,8 +41,12 @@ class NodeCache(NodeSource):
     | C is used                | C     | B D   |
     | E is read: B is evicted  | C E   | D     |
 
-    Inner nodes are evicted only if they take more than half of the room. So a random key costs one read of the file,
-    even in a tree that is much larger than the cache.
+    Two more rules make random keys cheap in a tree that is much larger than the cache:
+
+    - Inner nodes are evicted only if they take more than half of the room, so a key costs one read of the file.
+    - Once the cache is three quarters full, a packed leaf is only a **visitor**: it waits in a short queue, which does
+      not count towards `bytes`, and enters if it is used again meanwhile (after 2Q, Johnson and Shasha 1994). One in
+      `MISSES_PER_ADMISSION` enters at once, so that leaves which are used at longer intervals get in too.
 
     A lock protects the bookkeeping, because a checkpoint adds nodes from its thread while others read. A hit needs no
     lock.
@@ -47,7 +55,7 @@ class NodeCache(NodeSource):
     and at most `limit_bytes`.
     """
 
-    __slots__ = ("_file", "_inner_bytes", "_lock", "_old", "_sweep", "bytes", "limit_bytes", "misses")
+    __slots__ = ("_file", "_inner_bytes", "_lock", "_old", "_sweep", "_visitors", "bytes", "limit_bytes", "misses")
 
     def __init__(self, file: PageFile, limit_bytes: int) -> None:
         super().__init__()
@@ -60,38 +68,58 @@ class NodeCache(NodeSource):
         self._old: dict[Ref, Node] = {}
         self._sweep: Iterator[Ref] = iter(())
         self._inner_bytes = 0
+        self._visitors: OrderedDict[Ref, Packed] = OrderedDict()
 
-    def load(self, ref: Ref, key: bytes | None = None) -> Node:
-        """See `NodeSource.load`."""
+    def __missing__(self, ref: Ref) -> Node:
         with self._lock:
             node = self.get(ref) or self._old.pop(ref, None)  # another thread may have been here first
             if node is not None:
                 self[ref] = node
                 return node
-            node = self._file.read_node(ref, key)
-            self.misses += 1
-            self._enter(ref, node)
-            self._make_room()
-        return node
+            if (packed := self._visitors.pop(ref, None)) is not None:
+                node = Leaf.from_packed(0, packed)
+                node.location = Location(ref, pages_of(len(packed.content)))
+            else:
+                node = self._file.read_node(ref)
+                self.misses += 1
+            return self._enter(ref, node)
+
+    def look_up(self, ref: Ref, key: bytes) -> Node | Packed:
+        """See `NodeSource.look_up`."""
+        visitors = self._visitors
+        with self._lock:
+            if not (ref in visitors or ref in self._old or ref in self):
+                kind, content, pages = self._file.read_run(ref)
+                self.misses += 1
+                if (packed := decode_packed(kind, content, ref, key)) is None:
+                    return self._enter(ref, decode_node(kind, content, Location(ref, pages), self._file))
+                if len(visitors) * _LIMIT_BYTES_PER_VISITOR > self.limit_bytes:
+                    visitors.popitem(last=False)
+                visitors[ref] = packed
+                if 4 * self.bytes > 3 * self.limit_bytes and self.misses % MISSES_PER_ADMISSION:
+                    return packed
+        return self[ref]
 
     def add(self, node: Node) -> None:
         """Add a node that has just been written and so has become clean."""
         assert node.location is not None
         with self._lock:
             self._enter(node.location.ref, node)
-            self._make_room()
 
     def discard(self, ref: Ref) -> None:
         """Forget the node of `ref`, because it was replaced or its page is about to be reused."""
         with self._lock:
+            self._visitors.pop(ref, None)
             self._evict(ref)
 
-    def _enter(self, ref: Ref, node: Node) -> None:
+    def _enter(self, ref: Ref, node: Node) -> Node:
         self[ref] = node
         size = memory_bytes(node)
         self.bytes += size
         if isinstance(node, Inner):
             self._inner_bytes += size
+        self._make_room()
+        return node
 
     def _evict(self, ref: Ref) -> None:
         node = self.pop(ref, None) or self._old.pop(ref, None)

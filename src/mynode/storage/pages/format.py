@@ -70,7 +70,18 @@ from mynode.base.errors import CorruptionError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Term, Version
 from mynode.base.invariant import invariant
-from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Location, LongValue, Node, Packed, Ref, ValueSource, decode_leaf
+from mynode.storage.nodes import (
+    HAS_TOMBSTONES,
+    Inner,
+    Leaf,
+    Location,
+    LongValue,
+    Node,
+    Packed,
+    Ref,
+    ValueSource,
+    decode_leaf,
+)
 
 FORMAT_VERSION: Final = 2
 FILE_NAME: Final = "tree.pages"
@@ -199,6 +210,7 @@ def decode_run(data: bytes, page: int, ref: Ref | None = None) -> tuple[Kind, by
 
 
 _KINDS: Final = {int(kind): kind for kind in Kind}
+_UNDECODABLE: Final = "the page's content cannot be decoded"
 
 
 def _damaged(page: int, message: str) -> CorruptionError:
@@ -216,7 +228,7 @@ def _unpack(content: bytes, page: int) -> Any:
         unpacker.feed(content)
         return unpacker.unpack()
     except (ValueError, msgpack.UnpackException) as error:
-        raise _damaged(page, "the page's content cannot be decoded") from error
+        raise _damaged(page, _UNDECODABLE) from error
 
 
 # --- nodes ----------------------------------------------------------------------------------------------------------
@@ -246,8 +258,8 @@ def encode_inner(inner: Inner) -> tuple[bytes, bool]:
     return _encode((inner.separators, refs, inner.newest)), any(ref & HAS_TOMBSTONES for ref in refs)
 
 
-def decode_node(kind: Kind, content: bytes, location: Location, source: ValueSource, wanted: bytes | None = None) -> Node:
-    """The node at `location`. A leaf stays packed if it has the key `wanted` and no long values.
+def decode_node(kind: Kind, content: bytes, location: Location, source: ValueSource) -> Node:
+    """The node at `location`.
 
     Raises:
         CorruptionError: the run is not a node, or cannot be decoded.
@@ -258,17 +270,31 @@ def decode_node(kind: Kind, content: bytes, location: Location, source: ValueSou
             keys, records, long = decode_leaf(content)
             node = Leaf(0, keys, records)
             if long:
-                node.long = {key: LongValue.stored(Location(ref, pages_of(size)), size, source) for key, ref, size in long}
-            elif wanted is not None and (slot := bisect_left(keys, wanted)) < len(keys) and keys[slot] == wanted:
-                node.pack(Packed(content, len(keys), wanted, records[slot]))
+                node.long = {
+                    key: LongValue.stored(Location(ref, pages_of(size)), size, source) for key, ref, size in long
+                }
         elif kind is Kind.INNER:
             node = Inner(0, *_decode_inner(content))
         else:
             raise wrong_kind(page_of(location.ref), kind)
     except msgspec.DecodeError as error:
-        raise _damaged(page_of(location.ref), "the page's content cannot be decoded") from error
+        raise _damaged(page_of(location.ref), _UNDECODABLE) from error
     node.location = location
     return node
+
+
+def decode_packed(kind: Kind, content: bytes, ref: Ref, key: bytes) -> Packed | None:
+    """None unless the run is a leaf that has `key` and no long values. Raises the same errors as `decode_node`."""
+    if kind is not Kind.LEAF:
+        return None
+    try:
+        keys, records, long = decode_leaf(content)
+    except msgspec.DecodeError as error:
+        raise _damaged(page_of(ref), _UNDECODABLE) from error
+    slot = bisect_left(keys, key)
+    if long or slot == len(keys) or keys[slot] != key:
+        return None
+    return Packed(content, len(keys), key, records[slot])
 
 
 # --- metas and the free list ----------------------------------------------------------------------------------------

@@ -84,15 +84,15 @@ class PageFile:
             raise next(error for error in found if isinstance(error, CorruptionError))
         return max(valid, key=lambda meta: meta.checkpoint)
 
-    def read_node(self, ref: Ref, wanted: bytes | None = None) -> Node:
-        """The node that `ref` refers to; see `decode_node` for `wanted`.
+    def read_node(self, ref: Ref) -> Node:
+        """The node that `ref` refers to.
 
         Raises:
             CorruptionError: the node is damaged.
             DiskError: the disk failed.
         """
         kind, content, pages = self.read_run(ref)
-        return decode_node(kind, content, Location(ref, pages), self, wanted)
+        return decode_node(kind, content, Location(ref, pages), self)
 
     def read_value(self, ref: Ref) -> bytes:
         """The long value that `ref` refers to. Raises the same errors as `read_node`."""

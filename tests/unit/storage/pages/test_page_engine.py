@@ -14,7 +14,7 @@ import pytest
 from mynode.base.disk_memory import MemoryDisk
 from mynode.base.disk_real import RealDisk
 from mynode.base.errors import InvariantViolation
-from mynode.storage.nodes import Inner
+from mynode.storage.nodes import Inner, Leaf
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.tree import Tree
@@ -242,6 +242,46 @@ def test_what_is_used_often_stays_in_the_cache() -> None:
             engine.tree.get(b"%08d" % hot)
     leaves = 60_000 // 48
     assert engine.status().cache_misses < leaves + 60, "each cold leaf once, the hot ones and the inner nodes hardly"
+
+
+def crowded_engine() -> PageEngine:
+    """An engine whose cache is full of the last leaves of 20,000 keys."""
+    engine = PageEngine.open(MemoryDisk(), cache_bytes=600_000)
+    fill(engine, 0, 20_000)
+    engine.checkpoint()
+    return engine
+
+
+def misses_of(engine: PageEngine, numbers: range) -> int:
+    before = engine.status().cache_misses
+    assert all(engine.tree.get(b"%08d" % number) for number in numbers)
+    return engine.status().cache_misses - before
+
+
+def test_leaves_that_are_used_once_displace_neither_inner_nodes_nor_recent_leaves() -> None:
+    engine, cold = crowded_engine(), range(0, 15_000, 100)
+    assert misses_of(engine, cold) == len(cold)
+    assert misses_of(engine, range(19_500, 20_000)) == 0
+
+
+def test_a_full_cache_admits_leaves_that_are_used_repeatedly() -> None:
+    engine = crowded_engine()
+    assert misses_of(engine, range(10)) == 1
+    misses = [misses_of(engine, range(1_000, 1_500, 100)) for _ in range(100)]
+    assert (misses[0], misses[-1]) == (5, 0)
+
+
+def test_an_update_reads_its_leaf_once_and_leaves_it_packed() -> None:
+    engine = crowded_engine()
+    editor = engine.tree.edit()
+    assert editor.get(b"00000000")
+    editor.put(b"00000000", 9, b"new")
+    node: object = editor.root
+    while isinstance(node, Inner):
+        node = node.children[0]
+    assert isinstance(node, Leaf)
+    assert node.packed is not None
+    assert engine.status().cache_misses == 1
 
 
 @pytest.fixture

@@ -60,7 +60,7 @@ def test_nodes_come_back_as_they_were() -> None:
     again = decode_node(Kind.LEAF, content, Location(7, 1), SOURCE)
     assert isinstance(again, Leaf)
     assert (again.keys, again.records, again.long, again.location) == (leaf.keys, leaf.records, None, Location(7, 1))
-    inner = Inner(9, [b"k"], [1 << 63 | 4, 6], [3, 1 << 60])
+    inner = Inner(9, (b"k",), [1 << 63 | 4, 6], [3, 1 << 60])
     content, tombstones = encode_inner(inner)
     assert not tombstones
     back = decode_node(Kind.INNER, content, Location(7, 1), SOURCE)
