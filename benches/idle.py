@@ -39,7 +39,8 @@ async def first_answer(address: str) -> None:
 
 
 def processor_s(process: Path) -> float:
-    return sum(int(thread.read_text().split()[0]) for thread in process.glob("task/*/schedstat")) / 1e9
+    """By the clock that `clock_getcpuclockid` would return, which also counts threads that have ended."""
+    return time.clock_gettime(~int(process.name) << 3 | 2)
 
 
 async def work(addresses: list[str]) -> None:

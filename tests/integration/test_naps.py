@@ -62,7 +62,7 @@ async def test_an_idle_follower_gets_few_messages_and_no_ticks(
         calls.clear()
         await trio.sleep(9)
         followers = [node for node_id, node in cluster.nodes.items() if node_id != leader]
-        heartbeats, clock_readings = 31, 4 * len(followers)
+        heartbeats, clock_readings = 23, 4 * len(followers)
         for node in followers:
             assert calls[node.raft] == 0
             assert 0 < calls[node] <= heartbeats + clock_readings

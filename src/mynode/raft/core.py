@@ -225,7 +225,7 @@ class RaftCore:
         """How long an idle node can do without ticks: no election begins meanwhile, here or for lack of heartbeats."""
         timeout = self._state.config.election_ticks
         if self._leadership is not None:
-            return timeout // 3
+            return 2 * timeout // 5  # One heartbeat can be lost.
         return 0 if self._state.leader is None else timeout - self._election.ticks_since_leader - 1
 
     def has_lease(self) -> bool:
