@@ -19,7 +19,7 @@ from mynode.base.pausing import counted_turns
 from mynode.raft.core import RaftCore
 from mynode.session.api import CancelRequest, Row, StatementReply, StatementRequest, Value
 from mynode.session.session import Session
-from mynode.session.statistics import Statistics
+from mynode.session.statistics import StatementCounts, Statistics
 from mynode.testing.in_process import LATENCY_S, InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t VALUES (?, 0)"
@@ -293,3 +293,14 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
     assert short
     monkeypatch.setattr(Session, "run_short", lambda *_: None)
     assert await answers() == with_shortcut
+
+
+def test_only_repeated_failures_keep_a_statement_out_of_groups() -> None:
+    counts = StatementCounts(COUNT, "select", calls=1_000, detours=0)
+    counts.has_failed()
+    assert not counts.detours
+    for _ in range(3):
+        counts.calls += counts.detours + 1
+        counts.detours = 0
+        counts.has_failed()
+        assert counts.detours

@@ -42,9 +42,10 @@ class PageEngineMachine(RuleBasedStateMachine):
     def put(self, edits: dict[bytes, bytes | None]) -> None:
         index = self.engine.applied_index + 1
         editor = self.engine.tree.edit()
+        announced: dict[bytes, Record | None] = {}
+        editor.put_all(edits.items(), index, lambda _editor, key, _version: announced.update({key: editor.get(key)}))
         for key, value in edits.items():
-            assert editor.get(key) == self.model.get(key)
-            editor.put(key, index, value)
+            assert announced.get(key) == self.model.get(key)
             self.model[key] = (index, value)
         self._adopt(editor.commit(), index)
 
@@ -146,6 +147,15 @@ class PageEngineMachine(RuleBasedStateMachine):
 
 TestPageEngine = PageEngineMachine.TestCase
 TestPageEngine.settings = examples(60, stateful_step_count=40)
+
+
+@examples(60)
+@given(st.lists(st.tuples(starts, st.sampled_from([-3, -1, 1, 2, 7]), values), min_size=2, max_size=5))
+def test_interleaved_runs_of_keys_keep_the_tree_sound(runs: list[tuple[int, int, bytes | None]]) -> None:
+    machine = PageEngineMachine()
+    for start, step, value in runs:
+        machine.put({b"%03d" % ((start + at * step) % 400): value for at in range(70)})
+        machine.teardown()
 
 
 @examples(60)

@@ -100,7 +100,9 @@ class GroupsActor:
     async def _write(self, group: Sequence[Ticket]) -> None:
         view = self._access.newest_view
         transaction, results, requests = await self._execute(group, view, writes=True)
-        if not results or not transaction.writes:
+        if not results:
+            return
+        if not transaction.writes:
             group[0].counts.was_unfit()
             return
         if None in transaction.writes.values.values():
@@ -149,7 +151,7 @@ class GroupsActor:
                     await self._turns.begin(seat)
                 if ticket.is_open:
                     if (result := run(ticket.session.standing, ticket.request)) is None:
-                        ticket.counts.was_unfit()
+                        ticket.counts.has_failed()
                         break
                     ticket.may_commit = writes
                     results.append((ticket, result))

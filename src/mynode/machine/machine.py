@@ -289,9 +289,7 @@ class Machine:
             self._write(editor, version, writes[start : start + APPLY_STEP_WRITES])
 
     def _write(self, editor: TreeEditor, version: Version, writes: Sequence[Write]) -> None:
-        for write in writes:
-            self._history.keep(editor, write, version)
-            editor.put(write[0], version, write[1])
+        editor.put_all(writes, version, self._history.keep)
         self._tombstones.follow(writes, version)
         self._garbage.follow(writes, version)
 

@@ -63,7 +63,6 @@ from mynode.base.pausing import pause_if_due
 from mynode.mvcc import keyspace
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.view import ReadView
-from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
 _HISTORY: Final = keyspace.HISTORY
@@ -99,9 +98,8 @@ class History:
     def __len__(self) -> int:
         return self._records
 
-    def keep(self, editor: TreeEditor, write: Write, version: Version) -> None:
-        """Entry `version` is about to make this write: keep the value that it replaces."""
-        key, _ = write
+    def keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
+        """Entry `version` is about to write `key`: keep the value that it replaces."""
         replaced_version, value = editor.get(key) or (0, None)
         if value is None:
             return

@@ -36,6 +36,14 @@ class StatementCounts:
     """How many more runs take the usual way, before the shortcut (`session.short`) is tried again."""
     alone: int = 0
     """How often a run has found no company for a group since the last one that did."""
+    excused_from: int = _MOST_DETOURS
+    """From this number of calls on, the next failure counts as an accident."""
+
+    def has_failed(self) -> None:
+        """A run has failed in a group. If that is rare, the cause may be a slow disk, and the next runs try again."""
+        if self.calls < self.excused_from:
+            self.was_unfit()
+        self.excused_from = self.calls + self.detours + _MOST_DETOURS // 8
 
     def was_unfit(self) -> None:
         """The shortcut was tried in vain."""

@@ -17,7 +17,7 @@ can replace any node by a reference to a page.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final, final
 
 from mynode.base.errors import InvariantViolation
@@ -346,8 +346,34 @@ class TreeEditor(TreeReader):
         self._replaced = []
         return tree
 
-    def put(self, key: bytes, version: Version, value: bytes | None) -> None:
-        """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down."""
+    def put_all(
+        self,
+        writes: Iterable[tuple[bytes, bytes | None]],
+        version: Version,
+        before_put: Callable[[TreeEditor, bytes, Version], None],
+    ) -> None:
+        """Like `put` for each key and value, but new keys that go into one leaf share the way down from the root.
+
+        `before_put` is called at least for the keys that have a record. It may edit the tree.
+        """
+        leaf = None
+        for key, value in writes:
+            if leaf is not None and value is not None and len(value) <= LONG_VALUE_BYTES:
+                keys = leaf.keys
+                slot = bisect_left(keys, key)
+                if 0 < slot < len(keys) < FAN_OUT and keys[slot] != key:
+                    keys.insert(slot, key)
+                    leaf.records.insert(slot, (version, value))
+                    self.count += 1
+                    continue
+            before_put(self, key, version)
+            leaf = self.put(key, version, value)
+
+    def put(self, key: bytes, version: Version, value: bytes | None) -> Leaf | None:
+        """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down.
+
+        Returns the leaf, for `put_all`, if the key is new and the leaf was not split.
+        """
         owner = self._owner
         long = None
         if value is not None and len(value) > LONG_VALUE_BYTES:
@@ -369,7 +395,7 @@ class TreeEditor(TreeReader):
         if (packed := node.packed) is not None:
             if packed.key == key and long is None and packed.record[0] <= version:
                 node.packed = Packed(packed.content, packed.fill, key, (version, value))
-                return
+                return None
             node.unpack()
         keys = node.keys
         slot = bisect_left(keys, key)
@@ -381,7 +407,7 @@ class TreeEditor(TreeReader):
                 self._drop_long_value(node, key)
             if long is not None:
                 node.long = {**(node.long or {}), key: long}
-            return
+            return None
         keys.insert(slot, key)
         node.records.insert(slot, (version, value))
         if long is not None:
@@ -389,6 +415,8 @@ class TreeEditor(TreeReader):
         self.count += 1
         if len(keys) > FAN_OUT:
             self._split_path(key)
+            return None
+        return node
 
     def remove(self, key: bytes) -> bool:
         """Remove the record of `key` without leaving a tombstone; False if there was no record."""
