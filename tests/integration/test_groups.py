@@ -15,6 +15,7 @@ from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTE
 from mynode.raft.core import RaftCore
 from mynode.session.api import CancelRequest
 from mynode.session.session import Session
+from mynode.session.statistics import StatementCounts
 from mynode.testing.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
 
@@ -201,3 +202,14 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
     assert short
     monkeypatch.setattr(Session, "run_short", lambda *_: None)
     assert await answers() == with_shortcut
+
+
+def test_only_repeated_failures_keep_a_statement_out_of_groups() -> None:
+    counts = StatementCounts(COUNT, "select", calls=1_000, detours=0)
+    counts.has_failed()
+    assert not counts.detours
+    for _ in range(3):
+        counts.calls += counts.detours + 1
+        counts.detours = 0
+        counts.has_failed()
+        assert counts.detours

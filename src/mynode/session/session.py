@@ -351,7 +351,7 @@ class Session:
         else:
             result = self._shortcut.write(standing, request)
         if result is None:
-            counts.was_unfit()
+            counts.has_failed()
             return None
         return self.short_reply(request, result, transaction.version)
 

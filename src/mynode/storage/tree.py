@@ -17,7 +17,7 @@ can replace any node by a reference to a page.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final, final
 
 from mynode.base.errors import InvariantViolation
@@ -32,6 +32,7 @@ from mynode.storage.nodes import (
     LongValue,
     Node,
     NodeSource,
+    Packed,
     Record,
     Ref,
     Replaced,
@@ -75,7 +76,16 @@ class TreeReader:
         node = self.root
         while isinstance(node, Inner):
             child = node.children[bisect_right(node.separators, key)]
-            node = self._nodes[child] if isinstance(child, int) else child
+            if isinstance(child, int):
+                found = self._nodes.get(child) or self._nodes.look_up(child, key)
+                if type(found) is Packed:
+                    return found.record
+                child = found
+            node = child
+        if (packed := node.packed) is not None:
+            if packed.key == key:
+                return packed.record
+            node.unpack()
         keys = node.keys
         slot = bisect_left(keys, key)
         if slot < len(keys) and keys[slot] == key:
@@ -162,7 +172,10 @@ class TreeReader:
 
     def _child(self, parent: Inner, slot: int) -> Node:
         child = parent.children[slot]
-        return self._nodes[child] if isinstance(child, int) else child
+        node = self._nodes[child] if isinstance(child, int) else child
+        if isinstance(node, Leaf):
+            node.unpack()
+        return node
 
 
 @final
@@ -264,6 +277,7 @@ class Tree(TreeReader):
                 children = node.children[first : last + 1]
                 stack.append(reversed(children) if reverse else iter(children))
             else:
+                node.unpack()
                 keys = node.keys
                 if keys and low <= keys[0] and (high is None or keys[-1] < high):
                     yield node, 0, len(keys)
@@ -332,8 +346,34 @@ class TreeEditor(TreeReader):
         self._replaced = []
         return tree
 
-    def put(self, key: bytes, version: Version, value: bytes | None) -> None:
-        """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down."""
+    def put_all(
+        self,
+        writes: Iterable[tuple[bytes, bytes | None]],
+        version: Version,
+        before_put: Callable[[TreeEditor, bytes, Version], None],
+    ) -> None:
+        """Like `put` for each key and value, but new keys that go into one leaf share the way down from the root.
+
+        `before_put` is called at least for the keys that have a record. It may edit the tree.
+        """
+        leaf = None
+        for key, value in writes:
+            if leaf is not None and value is not None and len(value) <= LONG_VALUE_BYTES:
+                keys = leaf.keys
+                slot = bisect_left(keys, key)
+                if 0 < slot < len(keys) < FAN_OUT and keys[slot] != key:
+                    keys.insert(slot, key)
+                    leaf.records.insert(slot, (version, value))
+                    self.count += 1
+                    continue
+            before_put(self, key, version)
+            leaf = self.put(key, version, value)
+
+    def put(self, key: bytes, version: Version, value: bytes | None) -> Leaf | None:
+        """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down.
+
+        Returns the leaf, for `put_all`, if the key is new and the leaf was not split.
+        """
         owner = self._owner
         long = None
         if value is not None and len(value) > LONG_VALUE_BYTES:
@@ -352,6 +392,11 @@ class TreeEditor(TreeReader):
             if child.owner != owner:
                 child = node.children[slot] = self._copy(child)
             node = child
+        if (packed := node.packed) is not None:
+            if packed.key == key and long is None and packed.record[0] <= version:
+                node.packed = Packed(packed.content, packed.fill, key, (version, value))
+                return None
+            node.unpack()
         keys = node.keys
         slot = bisect_left(keys, key)
         if slot < len(keys) and keys[slot] == key:
@@ -362,7 +407,7 @@ class TreeEditor(TreeReader):
                 self._drop_long_value(node, key)
             if long is not None:
                 node.long = {**(node.long or {}), key: long}
-            return
+            return None
         keys.insert(slot, key)
         node.records.insert(slot, (version, value))
         if long is not None:
@@ -370,6 +415,8 @@ class TreeEditor(TreeReader):
         self.count += 1
         if len(keys) > FAN_OUT:
             self._split_path(key)
+            return None
+        return node
 
     def remove(self, key: bytes) -> bool:
         """Remove the record of `key` without leaving a tombstone; False if there was no record."""
@@ -446,10 +493,10 @@ class TreeEditor(TreeReader):
             separator, right = node.split(at)
             if not path:
                 marks = [node.newest_version(), right.newest_version()]
-                self.root = Inner(self._owner, [separator], [node, right], marks)
+                self.root = Inner(self._owner, (separator,), [node, right], marks)
                 return
             parent, slot = path.pop()
-            parent.separators.insert(slot, separator)
+            parent.separators = (*parent.separators[:slot], separator, *parent.separators[slot:])
             parent.children.insert(slot + 1, right)
             parent.newest[slot] = node.newest_version()
             parent.newest.insert(slot + 1, right.newest_version())
@@ -481,14 +528,15 @@ class TreeEditor(TreeReader):
         | 15 and 40   | 27 and 28  | a node of 55 would soon be split again; the separator between the two changes    |
         """
         left, right = self._own_child(parent, slot), self._child(parent, slot + 1)
-        separator = parent.separators[slot]
+        separators = list(parent.separators)
         if right.owner != self._owner:
             self._drop(right)
-        absorb(left, separator, right)
+        absorb(left, separators[slot], right)
         if left.fill() <= MERGE_FILL:
-            del parent.separators[slot], parent.children[slot + 1], parent.newest[slot + 1]
+            del separators[slot], parent.children[slot + 1], parent.newest[slot + 1]
         else:
-            parent.separators[slot], right = left.split(left.fill() // 2)
+            separators[slot], right = left.split(left.fill() // 2)
             parent.children[slot + 1] = right
             parent.newest[slot + 1] = right.newest_version()
+        parent.separators = tuple(separators)
         parent.newest[slot] = left.newest_version()

@@ -131,7 +131,7 @@ def test_the_status_of_a_restarted_node() -> None:
 
 
 def test_followers_at_the_same_place_get_the_same_message_object() -> None:
-    effects = elected(5).step(1, Tick(), Propose((proposal(b"a"),)), Propose((proposal(b"b"),)))
+    effects = elected(5).step(1, Tick(), Tick(), Propose((proposal(b"a"),)), Propose((proposal(b"b"),)))
     appends = [send.message for send in effects.send if isinstance(send.message, AppendRequest)]
     assert len(appends) == 4
     assert all(append is appends[0] for append in appends)

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterator
 from threading import Lock
 from typing import Final
 
-from mynode.storage.nodes import Leaf, Node, NodeSource, Ref
-from mynode.storage.pages.format import PAGE_BYTES
+from mynode.base.limits import MIB
+from mynode.storage.nodes import Inner, Leaf, Location, Node, NodeSource, Packed, Ref
+from mynode.storage.pages.format import PAGE_BYTES, decode_node, decode_packed, pages_of
 from mynode.storage.pages.page_file import PageFile
 
 _LEAF_RECORD_BYTES: Final = 200
 _CHILD_BYTES: Final = 150
 """Measured: the memory that Python's objects for a record or a child take besides the content."""
+MISSES_PER_ADMISSION: Final = 32
+_LIMIT_BYTES_PER_VISITOR: Final = 4 * MIB
 
 
 def memory_bytes(node: Node) -> int:
-    """About how many bytes of memory a clean node takes."""
+    """About how many bytes of memory a clean node takes. A packed leaf counts in full, as it may be unpacked."""
     assert node.location is not None
     each = _LEAF_RECORD_BYTES if isinstance(node, Leaf) else _CHILD_BYTES
     return node.location.pages * PAGE_BYTES + each * node.fill()
@@ -37,6 +41,13 @@ class NodeCache(NodeSource):
     | C is used                | C     | B D   |
     | E is read: B is evicted  | C E   | D     |
 
+    Two more rules make random keys cheap in a tree that is much larger than the cache:
+
+    - Inner nodes are evicted only if they take more than half of the room, so a key costs one read of the file.
+    - Once the cache is three quarters full, a packed leaf is only a **visitor**: it waits in a short queue, which does
+      not count towards `bytes`, and enters if it is used again meanwhile (after 2Q, Johnson and Shasha 1994). One in
+      `MISSES_PER_ADMISSION` enters at once, so that leaves which are used at longer intervals get in too.
+
     A lock protects the bookkeeping, because a checkpoint adds nodes from its thread while others read. A hit needs no
     lock.
 
@@ -44,7 +55,7 @@ class NodeCache(NodeSource):
     and at most `limit_bytes`.
     """
 
-    __slots__ = ("_file", "_lock", "_old", "_sweep", "bytes", "limit_bytes", "misses")
+    __slots__ = ("_file", "_inner_bytes", "_lock", "_old", "_sweep", "_visitors", "bytes", "limit_bytes", "misses")
 
     def __init__(self, file: PageFile, limit_bytes: int) -> None:
         super().__init__()
@@ -56,48 +67,84 @@ class NodeCache(NodeSource):
         self._lock = Lock()
         self._old: dict[Ref, Node] = {}
         self._sweep: Iterator[Ref] = iter(())
+        self._inner_bytes = 0
+        self._visitors: OrderedDict[Ref, Packed] = OrderedDict()
 
     def __missing__(self, ref: Ref) -> Node:
         with self._lock:
-            node = self.get(ref)  # another thread may have been here first
-            if node is None:
-                node = self._old.pop(ref, None)
-                if node is None:
-                    node = self._file.read_node(ref)
-                    self.misses += 1
-                    self.bytes += memory_bytes(node)
+            node = self.get(ref) or self._old.pop(ref, None)  # another thread may have been here first
+            if node is not None:
                 self[ref] = node
-                self._make_room()
-        return node
+                return node
+            if (packed := self._visitors.pop(ref, None)) is not None:
+                node = Leaf.from_packed(0, packed)
+                node.location = Location(ref, pages_of(len(packed.content)))
+            else:
+                node = self._file.read_node(ref)
+                self.misses += 1
+            return self._enter(ref, node)
+
+    def look_up(self, ref: Ref, key: bytes) -> Node | Packed:
+        """See `NodeSource.look_up`."""
+        visitors = self._visitors
+        with self._lock:
+            if not (ref in visitors or ref in self._old or ref in self):
+                kind, content, pages = self._file.read_run(ref)
+                self.misses += 1
+                if (packed := decode_packed(kind, content, ref, key)) is None:
+                    return self._enter(ref, decode_node(kind, content, Location(ref, pages), self._file))
+                if len(visitors) * _LIMIT_BYTES_PER_VISITOR > self.limit_bytes:
+                    visitors.popitem(last=False)
+                visitors[ref] = packed
+                if 4 * self.bytes > 3 * self.limit_bytes and self.misses % MISSES_PER_ADMISSION:
+                    return packed
+        return self[ref]
 
     def add(self, node: Node) -> None:
         """Add a node that has just been written and so has become clean."""
         assert node.location is not None
         with self._lock:
-            self[node.location.ref] = node
-            self.bytes += memory_bytes(node)
-            self._make_room()
+            self._enter(node.location.ref, node)
 
     def discard(self, ref: Ref) -> None:
-        """Forget the node of `ref`, because its page is about to be reused."""
+        """Forget the node of `ref`, because it was replaced or its page is about to be reused."""
         with self._lock:
-            node = self.pop(ref, None) or self._old.pop(ref, None)
-            if node is not None:
-                self.bytes -= memory_bytes(node)
+            self._visitors.pop(ref, None)
+            self._evict(ref)
+
+    def _enter(self, ref: Ref, node: Node) -> Node:
+        self[ref] = node
+        size = memory_bytes(node)
+        self.bytes += size
+        if isinstance(node, Inner):
+            self._inner_bytes += size
+        self._make_room()
+        return node
+
+    def _evict(self, ref: Ref) -> None:
+        node = self.pop(ref, None) or self._old.pop(ref, None)
+        if node is not None:
+            size = memory_bytes(node)
+            self.bytes -= size
+            if isinstance(node, Inner):
+                self._inner_bytes -= size
 
     def _make_room(self) -> None:
         while self.bytes > self.limit_bytes:
-            for ref in self._sweep:
-                node = self._old.pop(ref, None)
-                if node is not None:
-                    self.bytes -= memory_bytes(node)
-                    break
-            else:
+            ref = next(self._sweep, None)
+            if ref is None:
                 self._old = dict(self)
                 self._sweep = iter(list(self._old))
                 self.clear()
+            elif (node := self._old.get(ref)) is not None:
+                if isinstance(node, Inner) and 2 * self._inner_bytes <= self.limit_bytes:
+                    self[ref] = self._old.pop(ref)
+                else:
+                    self._evict(ref)
 
     def check_invariants(self) -> None:
-        """Fail if the counted size is wrong or exceeds the limit."""
+        """Fail if a counted size is wrong or exceeds the limit."""
         assert not self.keys() & self._old.keys()
-        assert self.bytes == sum(map(memory_bytes, (*self.values(), *self._old.values()))) <= self.limit_bytes
+        nodes = (*self.values(), *self._old.values())
+        assert self.bytes == sum(map(memory_bytes, nodes)) <= self.limit_bytes
+        assert self._inner_bytes == sum(memory_bytes(node) for node in nodes if isinstance(node, Inner))
