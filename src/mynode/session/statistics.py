@@ -40,7 +40,7 @@ class StatementCounts:
     """From this number of calls on, the next failure counts as an accident."""
 
     def has_failed(self) -> None:
-        """A run has failed on the shortcut. If that is rare, it may be due to a slow disk, so the next runs try again."""
+        """The shortcut has failed. If that is rare, the disk may have been slow, so the next runs try again."""
         if self.calls < self.excused_from:
             self.was_unfit()
         self.excused_from = self.calls + self.detours + _MOST_DETOURS // 8
