@@ -23,8 +23,8 @@ from mynode.actors.alarms import Alarms
 
 T = TypeVar("T")
 
-MOST_DELAY_S: Final = 0.015
-RECENT_S: Final = 0.05
+MOST_DELAY_S: Final = 0.03
+RECENT_S: Final = 0.1
 FEWEST_SESSIONS: Final = 6
 """With fewer recent sessions, the node has time for a round for each."""
 ENOUGH_COMMITS: Final = 16

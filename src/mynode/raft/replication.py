@@ -101,7 +101,7 @@ class Leadership:
         The answers prove that this node still leads, and show which earlier appends were lost.
         """
         self._next_heartbeat = self._state.now + self._state.config.heartbeat_ticks
-        round_ = self._begin_round(self.progress.values())
+        round_ = self._begin_round(self.progress.values(), is_for_reads=False)
         for progress in self.progress.values():
             progress.heartbeat_sent(round_)
         self.snapshots.heartbeat_sent(round_)
@@ -112,7 +112,7 @@ class Leadership:
 
         If one of them has failed, the next round with all members confirms this one too.
         """
-        return self._begin_round(self._quorum(_quickness))
+        return self._begin_round(self._quorum(_quickness), is_for_reads=True)
 
     def _quorum(self, key: Callable[[Progress], tuple[int, ...]]) -> list[Progress]:
         """The voters with the highest keys, just enough to form a quorum with this node."""
@@ -121,12 +121,14 @@ class Leadership:
         others.sort(key=key, reverse=True)
         return others[: self._state.quorum - self._state.is_voter]
 
-    def _begin_round(self, peers: Iterable[Progress]) -> int:
+    def _begin_round(self, peers: Iterable[Progress], *, is_for_reads: bool) -> int:
+        """While reads wait, a follower gets no entries to apply unless it needs them; see `send_appends`."""
         state = self._state
         self.newest_round += 1
         self._lease.round_begins(self.newest_round)
         for progress in peers:
-            progress.commit_sent = min(state.commit, progress.match_index)
+            commit = progress.commit_sent if is_for_reads and not self._is_in_a_hurry(progress) else state.commit
+            progress.commit_sent = min(commit, progress.match_index)
             state.send(progress.peer, Heartbeat(state.term, progress.commit_sent, self.newest_round))
         return self.newest_round
 
