@@ -102,6 +102,8 @@ class DataDirectory:
 
     def close(self) -> None:
         """Release the lock, so that another process can use the directory. Closing twice is harmless."""
+        if self._lock.fileno() >= 0:  # A child that was forked a moment ago may still share the descriptor.
+            fcntl.flock(self._lock.fileno(), fcntl.LOCK_UN)
         self._lock.close()
 
 

@@ -56,6 +56,13 @@ def test_a_directory_in_use_is_refused(tmp_path: Path) -> None:
     DataDirectory.open(tmp_path, 3, "cluster-a").close()
 
 
+def test_a_closed_directory_is_free_while_a_new_child_still_has_the_descriptor(tmp_path: Path) -> None:
+    directory = DataDirectory.open(tmp_path, 3, "cluster-a")
+    with os.fdopen(os.dup(directory._lock.fileno()), "rb"):
+        directory.close()
+        DataDirectory.open(tmp_path, 3, "cluster-a").close()
+
+
 def test_a_directory_in_use_by_another_process_is_free_when_that_is_killed(tmp_path: Path) -> None:
     code = (
         "import sys; from pathlib import Path; from mynode.storage.data_directory import DataDirectory\n"
