@@ -37,8 +37,10 @@ unit: .venv/.dev ## Run all tests, with a worker for each processor and one for 
 	@$(BIN)/python -m compileall -q src tests # else each node a test starts may compile 500 modules
 	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --maxprocesses 8 --dist loadgroup
 
-soak: .venv/.dev ## Run the random tests for much longer
+soak: .venv/.dev ## Run the random tests for much longer, and the async tests with other schedules
 	MYNODE_LONG=1 $(BIN)/pytest tests/property tests/unit/sql/test_function_turns.py tests/unit/storage --numprocesses auto --maxprocesses 8 --dist loadgroup
+	@for round in 1 2 3 4 5; do \
+	(set -x; $(BIN)/pytest tests/integration tests/unit -m trio --schedule $$(date +%s) --numprocesses auto --maxprocesses 8) || exit; done
 
 metamorphic: .venv/.dev ## Check 100,000 random queries against one another; prints the seed
 	@$(BIN)/python -m tests.support.metamorphic

@@ -1,4 +1,4 @@
-"""What all tests share: the `--rewrite` option of the golden scripts, and Ctrl-C."""
+"""What all tests share: the options `--rewrite` and `--schedule`, and Ctrl-C."""
 
 from __future__ import annotations
 
@@ -6,19 +6,28 @@ import gc
 import random
 import signal
 from collections.abc import Iterator
+from contextlib import nullcontext
+from unittest.mock import patch
 
 import pytest
 import structlog
 from hypothesis import HealthCheck, settings
-from trio._core import _run as trio_run
+from hypothesis.internal.conjecture import providers
 
+from mynode.base.pausing import counted_turns
+from mynode.testing.simulation import deterministic_scheduling
 from tests.support.examples import IS_SOAK
+
+CALLS_PER_TURN = 500
 
 # The result of `make test` depends neither on the speed of the machine nor on luck.
 settings.register_profile(
     "mynode", deadline=None, derandomize=not IS_SOAK, suppress_health_check=[HealthCheck.too_slow]
 )
 settings.load_profile("mynode")
+if not IS_SOAK:
+    # Hypothesis also tries the constants of all imported modules, and those depend on the tests that ran before.
+    patch.object(providers, "is_local_module_file", lambda _: False).start()
 
 
 def pytest_configure() -> None:
@@ -59,9 +68,16 @@ def _own_logging() -> Iterator[None]:
 
 
 @pytest.fixture(autouse=True)
-def _repeatable_schedule(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Trio shuffles the tasks that can run. With a seed, a failure in virtual time can be repeated."""
-    seed = f"{request.config.getoption('--schedule')} {request.node.name}"
-    monkeypatch.setattr(trio_run, "_ALLOW_DETERMINISTIC_SCHEDULING", True)
-    trio_run._r.seed(seed)
-    random.seed(seed)
+def _repeatable_schedule(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """A test in virtual time runs the same way each time: the seed decides the order of tasks and the session ids, and
+    the speed of the machine does not decide where statements pause.
+    """
+    random.seed(f"{request.config.getoption('--schedule')} {request.node.name}")
+    is_virtual = not {"autojump_clock", "mock_clock"}.isdisjoint(request.fixturenames)
+    if is_virtual:
+        monkeypatch.setattr("mynode.client.client.SystemRandom", lambda: random.Random(random.random()))
+    with (
+        deterministic_scheduling(random.getrandbits(64)),
+        counted_turns(CALLS_PER_TURN) if is_virtual else nullcontext(),
+    ):
+        yield

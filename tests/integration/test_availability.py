@@ -63,8 +63,8 @@ async def kill_all(cluster: InProcessCluster, leader: NodeId) -> None:
     ("break_", "limit_s"),
     [(kill_leader, 1.0), (kill_two, 1.0), (isolate, 1.5), (pause, 1.5), (fill_two, 0.5), (kill_all, 2.5)],
 )
-def test_writes_go_on(break_: Break, limit_s: float) -> None:
-    silences = [trio.run(longest_silence, break_, seed, clock=MockClock(autojump_threshold=0)) for seed in SEEDS]
+async def test_writes_go_on(break_: Break, limit_s: float, autojump_clock: MockClock) -> None:
+    silences = [await longest_silence(break_, seed) for seed in SEEDS]
     assert max(silences) < limit_s, silences
 
 

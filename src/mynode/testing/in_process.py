@@ -5,12 +5,11 @@ Use it with Trio's `MockClock(autojump_threshold=0)`. Time is then virtual, and 
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from random import Random
+from random import Random, randbytes
 from sys import maxsize
 from typing import TypeVar
 
@@ -519,7 +518,7 @@ class SqlClient:
     """A SQL session on one node, without the retries and failover of the real client."""
 
     def __init__(self, node: Node, *, session_id: bytes | None = None, sequence: int = 0) -> None:
-        self.session_id = session_id if session_id is not None else secrets.token_bytes(16)
+        self.session_id = session_id if session_id is not None else randbytes(16)
         self.sequence = sequence
         self.connection: FrontConnection = node.front.connect()
 

@@ -5,14 +5,13 @@ from __future__ import annotations
 import json
 
 import pytest
-import trio
 
 from mynode.console.lessons import LESSONS
 
 
 @pytest.mark.parametrize("name", LESSONS)
-async def test_a_lesson_has_a_few_steps_with_something_to_see(name: str) -> None:
-    recording = await trio.to_thread.run_sync(LESSONS[name].record)
+def test_a_lesson_has_a_few_steps_with_something_to_see(name: str) -> None:
+    recording = LESSONS[name].record()
     records = [json.loads(line) for line in recording.splitlines()]
     steps = [place for place, record in enumerate(records) if "step" in record]
     assert 3 <= len(steps) <= 8

@@ -12,6 +12,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.base.ids import NodeId
+from mynode.base.pausing import counted_turns
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.raft.effects import Role
@@ -88,7 +89,7 @@ def played(play: Play) -> Callable[[], str]:
     def record() -> str:
         structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
         recorder = Recorder(trio.current_time, is_on=False)
-        with deterministic_scheduling(SEED):
+        with deterministic_scheduling(SEED), counted_turns(1_000):
             trio.run(run, recorder, clock=MockClock(autojump_threshold=0))
         return recorder.text()
 
