@@ -88,6 +88,7 @@ async def test_three_of_five_are_lost_for_good(tmp_path: Path) -> None:
         await cluster.wait_for_leader()
         async with mynode.trio.connect(addresses(cluster)) as client, load(client) as work:
             await work.more(20)
+        await cluster.wait_until_caught_up()  # Otherwise only the lost nodes may have the last rows.
         left = [str(cluster.plan.node_directory(node_id)) for node_id in (1, 2)]
         await cluster.kill(1)
         refused = await run_mynode("recover", left[0], "--lost", "2,3,4,5", "--data-dir", str(new))

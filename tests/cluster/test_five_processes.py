@@ -95,7 +95,7 @@ async def test_kill_of_the_leader_then_of_all_loses_nothing(tmp_path: Path) -> N
                 leader = await cluster.wait_for_leader()
                 await cluster.kill(leader)
                 before = acknowledged.value
-                with trio.fail_after(15):  # writes go on within seconds
+                with trio.fail_after(60):  # test_availability.py checks how soon, in virtual time
                     await acknowledged.wait_value(lambda count: count > before + 50)
                 await cluster.start(leader)
                 before = acknowledged.value
@@ -118,6 +118,9 @@ async def test_two_down_still_works_three_down_says_no_quorum(tmp_path: Path) ->
         async with mynode.trio.connect(addresses(cluster, 1, 2)) as client:
             await client.execute("INSERT INTO t VALUES (1, 'three of five')", timeout=20)
             assert await cluster.stop(3) == 0
+            with trio.fail_after(60):  # Until they notice, their error comes only just before the client's deadline.
+                while any(status.leader_id for status in await cluster.statuses()):  # noqa: ASYNC110
+                    await trio.sleep(0.1)
             with pytest.raises((NoQuorumError, OutcomeUnknownError), match="no quorum"):
                 await client.execute("INSERT INTO t VALUES (2, 'two of five')", timeout=6)
             with pytest.raises((NoQuorumError, OutcomeUnknownError), match="no quorum"):

@@ -13,7 +13,7 @@ from mynode.base.cluster_token import TOKEN_FILE
 from mynode.base.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.cluster.survey import wait_for_leader
 from mynode.testing.cluster import RealCluster
-from tests.support.forked_nodes import real_cluster, run_mynode, until_answers
+from tests.support.forked_nodes import STEADY_LEADER, real_cluster, run_mynode, until_answers
 from tests.support.load import load
 
 pytestmark = pytest.mark.cluster
@@ -64,12 +64,12 @@ async def test_from_one_node_to_three_and_back_under_load(tmp_path: Path) -> Non
                     0,
                     f"node {node_id} is removed\n",
                 )
-                with trio.fail_after(20):
+                with trio.fail_after(60):
                     assert await cluster.wait_for_end(node_id) == EXIT_REMOVED
                 assert "this node was removed from the cluster" in cluster.log(node_id)
                 await work.more(10)
         await cluster.start(1)
-        with trio.fail_after(20):
+        with trio.fail_after(60):
             assert await cluster.wait_for_end(1) == EXIT_REMOVED, "it knows, and does not come back"
 
 
@@ -108,6 +108,8 @@ async def test_a_node_whose_data_was_deleted_is_kept_out_until_it_is_replaced(tm
         everybody = addresses(cluster)
         async with mynode.trio.connect(everybody) as client, load(client, 2) as work:
             await work.more(10)
+            await cluster.wait_until_caught_up()  # The leader has heard from every node.
+            await work.more(10)
             lost = next(node_id for node_id in cluster.node_ids if node_id != leader)
             await cluster.kill(lost)
             cluster.empty(lost)
@@ -128,7 +130,7 @@ async def test_a_node_of_another_cluster_and_a_used_number_are_refused(tmp_path:
     async with real_cluster(tmp_path, nodes=1) as cluster:
         await cluster.wait_for_leader()
         await cluster.join(2, cluster_id="another")
-        with trio.fail_after(20):
+        with trio.fail_after(60):
             assert await cluster.wait_for_end(2) == EXIT_USAGE
         assert 'is a node of cluster "test", not "another"' in cluster.log(2)
         first = addresses(cluster)
@@ -138,7 +140,7 @@ async def test_a_node_of_another_cluster_and_a_used_number_are_refused(tmp_path:
 
 
 async def test_an_operator_names_the_leader(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path, nodes=3) as cluster:
+    async with real_cluster(tmp_path, nodes=3, settings=STEADY_LEADER) as cluster:
         leader = await cluster.wait_for_leader()
         to = next(node_id for node_id in cluster.node_ids if node_id != leader)
         one_address = str(cluster.plan.members[to])

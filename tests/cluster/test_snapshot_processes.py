@@ -48,8 +48,7 @@ async def insert(client: Client, first: int, count: int) -> None:
 
 async def first_indexes(cluster: RealCluster) -> dict[NodeId, int]:
     """Where the log begins on each running node."""
-    reports = dict(zip(cluster.node_ids, await cluster.status(), strict=True))
-    return {id_: status.first_log_index for id_ in cluster.running if (status := reports[id_].status) is not None}
+    return {status.node_id: status.first_log_index for status in await cluster.statuses()}
 
 
 async def wait_for_a_part(directory: Path) -> None:

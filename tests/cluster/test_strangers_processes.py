@@ -21,31 +21,24 @@ from mynode.rpc.call import open_call
 from mynode.rpc.generated.mynode import v1
 from mynode.rpc.methods import PEER_STREAM
 from mynode.testing.cluster import RealCluster, free_addresses
-from tests.support.forked_nodes import real_cluster
+from tests.support.forked_nodes import STEADY_LEADER, real_cluster
 from tests.support.load import load
 
 pytestmark = pytest.mark.cluster
 
 
-async def statuses(cluster: RealCluster) -> list[NodeStatus]:
-    """What all nodes say of themselves, which they all must."""
-    found = [report.status for report in await cluster.status()]
-    assert None not in found
-    return [status for status in found if status is not None]
-
-
 async def test_strangers_and_a_copied_configuration_stop_no_member(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path, nodes=3) as cluster:
+    async with real_cluster(tmp_path, nodes=3, settings=STEADY_LEADER) as cluster:
         await cluster.wait_for_leader()
         async with mynode.trio.connect(",".join(map(str, cluster.addresses))) as client, load(client, 2) as work:
             await work.more(20)
             await cluster.wait_until_caught_up()
-            before = await statuses(cluster)
+            before = await cluster.statuses()
             await greet_without_token(before, cluster.addresses)
             await work.more(20)
             await start_a_copy_of(3, cluster)
             await work.more(20)
-        after = await statuses(cluster)
+        after = await cluster.statuses()
         assert [(each.node_id, each.term) for each in after] == [(each.node_id, each.term) for each in before]
 
 
@@ -79,7 +72,7 @@ async def start_a_copy_of(node_id: NodeId, cluster: RealCluster) -> None:
     copied = cluster.plan.config_file(node_id).read_text()
     config.write_text(copied.replace(str(cluster.plan.members[node_id]), str(elsewhere)))
     command = [sys.executable, "-m", "mynode", "node", "--config", str(config)]
-    with trio.fail_after(30):
+    with trio.fail_after(60):
         done = await trio.run_process(command, capture_stderr=True, check=False)
     assert done.returncode == EXIT_DAMAGED
     assert b"the cluster knows this node with another data directory" in done.stderr

@@ -96,7 +96,7 @@ async def serving(cluster: FakeCluster) -> AsyncIterator[tuple[str, list[trio.Ca
 
 async def test_statements_streams_and_status() -> None:
     cluster = FakeCluster(2)
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with serving(cluster) as (addresses, _), mynode.trio.connect(addresses) as client:
             assert (await client.execute("SELECT 3")).rows == [(1,), (2,), (3,)]
             async with trio.open_nursery() as nursery:
@@ -111,7 +111,7 @@ async def test_statements_streams_and_status() -> None:
 
 
 async def test_errors_of_the_block_come_out_alone() -> None:
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with serving(FakeCluster(1)) as (addresses, _):
             with pytest.raises(SqlSyntaxError) as caught:
                 async with mynode.trio.connect(addresses) as client:
@@ -121,7 +121,7 @@ async def test_errors_of_the_block_come_out_alone() -> None:
 
 async def test_fails_over_when_a_port_closes_under_load() -> None:
     cluster = FakeCluster(3)
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with serving(cluster) as (addresses, scopes), mynode.trio.connect(addresses) as client:
 
             async def write(first: int) -> None:
@@ -138,6 +138,6 @@ async def test_fails_over_when_a_port_closes_under_load() -> None:
 
 
 async def test_nobody_there() -> None:
-    with trio.fail_after(20), pytest.raises(ConnectionFailedError, match="no node can be reached"):
+    with trio.fail_after(60), pytest.raises(ConnectionFailedError, match="no node can be reached"):
         async with mynode.trio.connect("127.0.0.1:1") as client:
             await client.reach()

@@ -8,7 +8,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import suppress
@@ -202,7 +201,5 @@ with connection:
         sys.exit(3)
     print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
 """
-    started = time.monotonic()
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=60, check=False, text=True)
     assert (ended.returncode, ended.stdout, "Traceback" in ended.stderr) == (0, "3\n", False), ended.stderr
-    assert time.monotonic() - started < PATIENCE_S

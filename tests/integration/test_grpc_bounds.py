@@ -6,6 +6,7 @@ import socket
 import struct
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from unittest.mock import patch
 
 import grpc
 import msgpack
@@ -126,10 +127,10 @@ async def test_garbage_is_answered_by_closing(port: Port, garbage: bytes) -> Non
     assert await port.still_serves()
 
 
-async def test_a_silent_connection_is_closed(port: Port, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http2, "KEEPALIVE_S", 0.05)
-    async with await trio.open_tcp_stream(port.address.host, port.address.port) as stream:
-        await end_of(stream)
+async def test_a_silent_connection_is_closed(port: Port) -> None:
+    with patch("mynode.front.port.FIRST_BYTES_TIMEOUT_S", 0.05):
+        async with await trio.open_tcp_stream(port.address.host, port.address.port) as stream:
+            await end_of(stream)
     assert await port.still_serves()
 
 

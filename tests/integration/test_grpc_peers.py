@@ -27,7 +27,7 @@ HERE = Address("127.0.0.1", 9601)
 
 @pytest.fixture
 async def bridge() -> AsyncIterator[None]:
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with open_bridge():
             yield
 

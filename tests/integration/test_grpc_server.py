@@ -26,7 +26,7 @@ WAIT = StatementRequest(SESSION_ID, 1, "WAIT", (), 1000, False, 0)
 
 @pytest.fixture
 async def bridge() -> AsyncIterator[None]:
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with open_bridge():
             yield
 

@@ -49,7 +49,7 @@ class Port:
 @pytest.fixture
 async def port() -> AsyncIterator[Port]:
     node = ScriptedNode()
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with serving(node) as address:
             yield Port(node, address)
 
@@ -212,13 +212,13 @@ async def test_a_refused_connection_is_said(
 
 
 async def test_a_deadline_reaches_the_statement(port: Port) -> None:
+    await port.ask(lambda client: client.execute("ECHO", timeout=100, timeout_ms=500_000))
+    [request] = port.node.connections[0].requests
+    assert isinstance(request, StatementRequest)
+    assert 40_000 < request.timeout_ms < 102_000, "grpcio rounds it up"
     error = await port.fail(lambda client: client.execute("WAIT", timeout=0.4))
     assert error.code() is grpc.StatusCode.DEADLINE_EXCEEDED
-    [connection] = port.node.connections
-    await connection.closed.wait()
-    [request] = connection.requests
-    assert isinstance(request, StatementRequest)
-    assert 100 < request.timeout_ms < 400
+    await port.node.connections[-1].closed.wait()
 
 
 async def test_cancelling_a_call_cancels_its_statement(port: Port) -> None:

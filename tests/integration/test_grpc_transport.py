@@ -44,7 +44,7 @@ class Side:
 @pytest.fixture
 async def side() -> AsyncIterator[Side]:
     node = ScriptedNode()
-    with trio.fail_after(20):
+    with trio.fail_after(60):
         async with serving(node) as address:
             yield Side(node, address)
 

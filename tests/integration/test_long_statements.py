@@ -35,7 +35,7 @@ async def test_a_long_statement_is_worked_on_beside_the_others() -> None:
 
             async with trio.open_nursery() as others:
                 others.start_soon(go_on)
-                result = await client.execute(long_text)
+                result = await client.execute(long_text, timeout=600)
                 others.cancel_scope.cancel()
             assert result.rows_affected == ROWS
             assert answered > 20, "hundreds are, while the text is parsed alone"
@@ -50,6 +50,7 @@ async def test_a_long_statement_is_worked_on_beside_the_others() -> None:
         (f"SELECT {'random() * ' * MANY} 1", NumericOutOfRangeError),
         (f"SELECT {', '.join(['random() > 2'] * 30_000)} IN (1)", MyNodeError),
     ],
+    ids=["syntax", "underflow", "columns"],
 )
 async def test_what_a_long_text_gets_wrong_is_told(sql: str, error: type[MyNodeError]) -> None:
     async with trio.open_nursery() as nursery:
@@ -58,7 +59,7 @@ async def test_what_a_long_text_gets_wrong_is_told(sql: str, error: type[MyNodeE
         await cluster.leader()
         async with open_client(cluster.transports(), ClientOptions(), random=Random(1)) as client:
             with pytest.raises(error):
-                await client.execute(sql)
+                await client.execute(sql, timeout=600)
             assert (await client.execute("SELECT 1")).rows == [(1,)]
         nursery.cancel_scope.cancel()
 

@@ -118,7 +118,7 @@ async def test_connections_that_say_nothing_make_room(beginning: bytes, monkeypa
     monkeypatch.setattr("mynode.front.port.MAX_UNKNOWN_CONNECTIONS", 2)
     async with serving(ScriptedNode()) as address:
         silent = [await trio.open_tcp_stream("127.0.0.1", address.port) for _ in range(3)]
-        with trio.fail_after(2):
+        with trio.fail_after(9):  # After ten seconds, they would be closed anyway.
             for stream in silent:
                 await stream.send_all(beginning)
                 await trio.testing.wait_all_tasks_blocked()

@@ -26,6 +26,9 @@ from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing import cluster
 from mynode.testing.cluster import RealCluster
 
+STEADY_LEADER = {"election_ticks": 200}
+"""Settings for tests that expect no election: a busy machine may stall the leader for more than the usual second."""
+
 _CONTEXT = multiprocessing.get_context("forkserver")
 _CONTEXT.set_forkserver_preload(["mynode.cli", "mynode.commands", "mynode.cluster.node_process", "mynode.rpc.server"])
 

@@ -24,6 +24,7 @@ from typing import Protocol, TypeAlias
 
 import trio
 
+from mynode.actors.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
@@ -32,7 +33,8 @@ from mynode.cluster.directory import ClusterPlan, write_joining_config, write_no
 from mynode.cluster.launcher import node_command, node_environment
 from mynode.cluster.survey import survey, wait_for_leader
 
-START_TIMEOUT_S = 30
+START_TIMEOUT_S = 90
+_POLL_INTERVAL_S = 0.05
 _LOG_TAIL_LINES = 40
 _TEST_PORTS = range(18_000, 32_000, 8)
 """Below the ports that Linux uses for outgoing connections, so that none of those takes the port of a stopped node."""
@@ -111,6 +113,7 @@ class RealCluster:
         self._settings = settings
         self._open_node = open_node
         self._processes: dict[NodeId, NodeProcess] = {}
+        self._paused: set[NodeId] = set()
 
     @property
     def addresses(self) -> tuple[Address, ...]:
@@ -142,6 +145,7 @@ class RealCluster:
         """Start these nodes, or all that do not run if none is named. Does not wait until they are ready."""
         for node_id in node_ids or [node for node in self.node_ids if node not in self._processes]:
             invariant(node_id not in self._processes, f"node {node_id} is not running yet")
+            self._paused.discard(node_id)
             self._processes[node_id] = await self._open_node(self.plan, node_id, self._log_path(node_id))
 
     async def join(self, node_id: NodeId, *, cluster_id: str | None = None) -> Address:
@@ -185,10 +189,12 @@ class RealCluster:
     def pause(self, node_id: NodeId) -> None:
         """Pause the node's process (SIGSTOP); its connections stay open."""
         self._processes[node_id].send_signal(signal.SIGSTOP)
+        self._paused.add(node_id)
 
     def resume(self, node_id: NodeId) -> None:
         """Let a paused process continue."""
         self._processes[node_id].send_signal(signal.SIGCONT)
+        self._paused.discard(node_id)
 
     # --- watching ----------------------------------------------------------------------------------------------------
 
@@ -196,28 +202,36 @@ class RealCluster:
         """Every node's own status report, in the order of `node_ids`."""
         return await survey(self.addresses)
 
+    async def statuses(self) -> list[NodeStatus]:
+        """The status of each of `node_ids` that runs and is not paused, as soon as they all answer."""
+        awake = [address for node, address in self.plan.members.items() if node in {*self.running} - self._paused]
+        with trio.fail_after(START_TIMEOUT_S):
+            while True:
+                known = [report.status for report in await survey(awake) if report.status is not None]
+                if len(known) == len(awake):
+                    return known
+                await trio.sleep(_POLL_INTERVAL_S)
+
     async def wait_for_leader(
         self, *, timeout_s: float = START_TIMEOUT_S, accept: Callable[[NodeId], bool] = lambda _: True
     ) -> NodeId:
-        """Wait until a majority follows a leader for which `accept` is true.
+        """Wait until the nodes have started, and a majority follows a leader for which `accept` is true.
 
         Raises:
             trio.TooSlowError: this took longer than `timeout_s`.
         """
         with trio.fail_after(timeout_s):
+            await self.statuses()
             return await wait_for_leader(self.addresses, accept=accept)
 
     async def wait_until_caught_up(self, *, timeout_s: float = START_TIMEOUT_S) -> None:
         """Wait until every running node has applied all entries that are committed now."""
         with trio.fail_after(timeout_s):
-            while True:
-                reports = dict(zip(self.node_ids, await self.status(), strict=True))
-                statuses = [reports[node_id].status for node_id in self.running]
-                known = [status for status in statuses if status is not None]
-                commit = max((status.commit_index for status in known), default=0)
-                if len(known) == len(statuses) and all(status.applied_index >= commit for status in known):
-                    return
-                await trio.sleep(0.05)
+            statuses = await self.statuses()
+            commit = max(status.commit_index for status in statuses)
+            while any(status.applied_index < commit for status in statuses):
+                await trio.sleep(_POLL_INTERVAL_S)
+                statuses = await self.statuses()
 
     def log_tails(self) -> str:
         """The last lines of every node's log, to show when a test fails."""

@@ -22,7 +22,7 @@ def running_node(directory: Path) -> Iterator[str]:
     """Run a node during the block, with its data in `directory`; yields its `HOST:PORT`.
 
     Raises:
-        RuntimeError: the node ended or did not answer within 30 s; the message contains its log.
+        RuntimeError: the node ended or did not answer in time; the message contains its log.
     """
     plan = ClusterPlan("test", directory, {1: free_addresses(1)[0]})
     write_node_configs(plan, {"log_level": "warning"})

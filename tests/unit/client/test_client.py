@@ -224,7 +224,7 @@ async def test_an_earlier_attempt_without_outcome_makes_the_whole_unknown(
             await client.session(node=0).execute("INSERT 2")
 
 
-async def test_the_node_gets_less_time_than_the_statement(cluster: FakeCluster) -> None:
+async def test_the_node_gets_less_time_than_the_statement(cluster: FakeCluster, autojump_clock: MockClock) -> None:
     async with connect(cluster) as client:
         await client.execute("SELECT 1", timeout=30)
         await client.execute("SELECT 1", timeout=0.1)

@@ -61,7 +61,7 @@ async def test_an_error_comes_on_entering() -> None:
             raise AssertionError("not entered")
 
 
-async def test_leaving_early_ends_the_connection() -> None:
+async def test_leaving_early_ends_the_connection(autojump_clock: MockClock) -> None:
     cluster = FakeCluster(1)
     async with open_client(cluster.nodes) as client:
         async with client.stream("SELECT 1000"):

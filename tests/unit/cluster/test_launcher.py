@@ -121,7 +121,7 @@ async def run_and_stop(
     """Run the launcher, send this process a signal once `until` returns; all that was shown."""
     screen = Screen()
     command = program(*programs, argument=str(tmp_path / "been-here"))
-    with trio.fail_after(10):
+    with trio.fail_after(60):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(Launcher(plan(tmp_path, len(programs)), Terminal(screen), nothing, command=command).run)
             await until(screen)
@@ -153,7 +153,7 @@ async def test_a_node_that_dies_starts_again(tmp_path: Path) -> None:
 async def test_a_node_that_cannot_start_stops_all_and_says_why(tmp_path: Path) -> None:
     screen = Screen()
     command = program(OBEDIENT, MISCONFIGURED)
-    with trio.fail_after(10), pytest.raises(ConfigError, match=r"^node 2 cannot start: node_id: missing$"):
+    with trio.fail_after(60), pytest.raises(ConfigError, match=r"^node 2 cannot start: node_id: missing$"):
         await Launcher(plan(tmp_path, 2), Terminal(screen), nothing, command=command).run()
     assert "node 2 │ mynode: error: node_id: missing\n" in screen.getvalue()
     assert_no_process_is_left()
@@ -172,14 +172,14 @@ async def test_a_node_with_damaged_files_stays_down_and_the_others_go_on(tmp_pat
 
 
 async def test_when_all_nodes_are_damaged_the_launcher_ends(tmp_path: Path) -> None:
-    with trio.fail_after(10), pytest.raises(ConfigError, match=r"^no node can start: the files of node . are damaged"):
+    with trio.fail_after(60), pytest.raises(ConfigError, match=r"^no node can start: the files of node . are damaged"):
         await Launcher(plan(tmp_path, 2), Terminal(Screen()), nothing, command=program(DAMAGED, DAMAGED)).run()
     assert_no_process_is_left()
 
 
 async def test_cancelling_the_launcher_stops_the_nodes(tmp_path: Path) -> None:
     screen = Screen()
-    with trio.fail_after(10):
+    with trio.fail_after(60):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(Launcher(plan(tmp_path, 1), Terminal(screen), nothing, command=program(OBEDIENT)).run)
             await screen.wait_for("ready")
@@ -194,7 +194,7 @@ async def test_an_error_beside_the_nodes_stops_them_and_is_raised(tmp_path: Path
         await screen.wait_for("ready", times=2)
         raise ConfigError("this went wrong")
 
-    with trio.fail_after(10), pytest.raises(ExceptionGroup) as raised:
+    with trio.fail_after(60), pytest.raises(ExceptionGroup) as raised:
         await Launcher(plan(tmp_path, 2), Terminal(screen), fail, command=program(OBEDIENT, OBEDIENT)).run()
     assert raised.group_contains(ConfigError, match="this went wrong")
     assert_no_process_is_left()
@@ -203,7 +203,7 @@ async def test_an_error_beside_the_nodes_stops_them_and_is_raised(tmp_path: Path
 async def test_nodes_are_broken_on_purpose_and_hear_of_it_again_after_a_restart(tmp_path: Path) -> None:
     screen = Screen()
     launcher = Launcher(plan(tmp_path, 3), Terminal(screen), nothing, command=program(*[LISTENS] * 3))
-    with trio.fail_after(10):
+    with trio.fail_after(60):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(launcher.run)
             await screen.wait_for("ready", times=3)

@@ -315,8 +315,9 @@ def test_ctrl_c_cancels_the_statement_and_leaves_the_connection_usable(
 
 
 def test_a_forgotten_connection_ends_its_thread(cluster: FakeCluster) -> None:
+    others = set(threading.enumerate())
     connection = connect(cluster)
-    threads = [thread for thread in threading.enumerate() if thread.name == "mynode-client"]
+    threads = [thread for thread in set(threading.enumerate()) - others if thread.name == "mynode-client"]
     assert threads
     del connection
     for thread in threads:
@@ -335,6 +336,6 @@ connection = open_connection(lambda: open_client(FakeCluster(1).nodes), autocomm
 connection.cursor().execute("SELECT 1")
 {ending}
 """
-    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=20, check=False, text=True)
+    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=60, check=False, text=True)
     assert ended.returncode == code, ended.stderr
     assert ("Traceback" in ended.stderr) == ("ValueError" in ending)

@@ -71,7 +71,7 @@ def test_a_history_that_cannot_be_written_is_no_error(
 async def talk(cluster: FakeCluster) -> str:
     """Run the shell until the keys are used up; all that it showed."""
     output = io.StringIO()
-    with trio.fail_after(10):
+    with trio.fail_after(25):
         async with open_client(cluster.nodes, ClientOptions(), random=Random(1)) as client:
             await run_interactive(Shell(client, Printer(output, output, output_format="table")))
     return output.getvalue()

@@ -6,7 +6,7 @@ from collections.abc import Generator
 from contextlib import suppress
 from datetime import UTC, datetime
 from random import Random
-from time import perf_counter
+from time import thread_time
 
 import pytest
 
@@ -311,9 +311,9 @@ def test_64_tables_in_a_list_are_planned_quickly_and_run() -> None:
     tables = [f"t{number}" for number in range(64)]
     Random(1).shuffle(tables)
     ties = " AND ".join(f"t{number}.b = t{number + 1}.a" for number in range(63))
-    started = perf_counter()
+    started = thread_time()
     assert database.rows(f"SELECT t0.a, t63.b FROM {', '.join(tables)} WHERE {ties}") == [(0, 64)]
-    assert perf_counter() - started < 10, "far more than it needs on a busy machine"
+    assert thread_time() - started < 10, "far more than it needs on a busy machine"
 
 
 def test_what_a_query_holds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -50,7 +50,7 @@ def blocks(session: LocalSession, sql: str, errors: Sequence[str] = (), times: i
         sum(map(len, map(str, range(100_000))))  # about 8 ms
         return times * (thread_time() - began)
 
-    turns = (longest_turn_s(session, sql, errors) for _ in range(4))
+    turns = (longest_turn_s(session, sql + " " * attempt, errors) for attempt in range(4))  # Each text is parsed anew.
     return all(turn_s > 0.02 and turn_s > limit_s() for turn_s in turns)
 
 
@@ -101,7 +101,7 @@ LONG_LITERALS = {
 def test_long_literals_are_read_with_pauses(name: str) -> None:
     session = SessionDatabase().session()
     sql = f"SELECT {LONG_LITERALS[name]} IS NULL"
-    assert not blocks(session, sql, BY_ARGUMENTS)
+    assert not blocks(session, sql, BY_ARGUMENTS, times=40)
 
 
 def test_work_without_pauses_is_found(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from time import process_time
+from time import thread_time
+from timeit import repeat
 
 import pytest
 
@@ -69,9 +70,7 @@ def test_a_list_of_parameters_is_as_fast_as_one_of_constants() -> None:
 
     def seconds(sql: str, parameters: tuple[int, ...]) -> float:
         assert database.rows(sql, parameters) == [(N,)]  # This plans it.
-        began = process_time()
-        database.rows(sql, parameters)
-        return process_time() - began
+        return min(repeat(lambda: database.rows(sql, parameters), timer=thread_time, number=1))  # with no collections
 
     constants = seconds(f"SELECT count(*) FROM hit WHERE page IN ({', '.join(map(str, values))})", ())
     parameters = seconds(f"SELECT count(*) FROM hit WHERE page IN ({', '.join('?' * len(values))})", values)
