@@ -85,7 +85,7 @@ async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_
         assert (await first_indexes(cluster))[down] >= 200, "its log begins after a snapshot"
         for node_id in cluster.node_ids:
             async with mynode.trio.connect(addresses(cluster, node_id)) as client:
-                result = await client.execute("SELECT id, value FROM t ORDER BY id")
-            assert result.rows == [(number, f"{number} {VALUE}") for number in range(rows)]
+                result = await client.execute("SELECT id, value = id || ? FROM t ORDER BY id", (f" {VALUE}",))
+            assert result.rows == [(number, True) for number in range(rows)]
         await cluster.kill()
         assert run_check(tmp_path) == EXIT_DONE

@@ -219,7 +219,8 @@ def test_a_mistake_of_ours_is_an_internal_error_with_its_cause() -> None:
 # --- connections -----------------------------------------------------------------------------------------------------
 
 
-def test_a_closed_connection_refuses_everything(cluster: FakeCluster) -> None:
+def test_a_closed_connection_refuses_everything(cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mynode.client.link.CLOSE_TIMEOUT_S", 60)
     connection = connect(cluster)
     cursor = connection.cursor()
     connection.close()
