@@ -20,6 +20,8 @@ CACHE_BYTES = 30_000
 
 keys = st.integers(0, 400).map(lambda number: b"%03d" % number)
 starts = st.integers(0, 400)
+sizes = st.sampled_from([0, 1, 3, LONG_VALUE_BYTES + 1])
+"""Lengths of values; 0 stands for a tombstone."""
 values = st.one_of(
     st.none(),
     st.binary(max_size=3),
@@ -150,26 +152,26 @@ TestPageEngine.settings = examples(60, stateful_step_count=40)
 
 
 @examples(60)
-@given(st.lists(st.tuples(starts, st.sampled_from([-3, -1, 1, 2, 7]), values), min_size=2, max_size=5))
-def test_interleaved_runs_of_keys_keep_the_tree_sound(runs: list[tuple[int, int, bytes | None]]) -> None:
+@given(st.lists(st.tuples(starts, st.sampled_from([-3, -1, 1, 2, 7]), sizes), min_size=2, max_size=5))
+def test_interleaved_runs_of_keys_keep_the_tree_sound(runs: list[tuple[int, int, int]]) -> None:
     machine = PageEngineMachine()
-    for start, step, value in runs:
-        machine.put({b"%03d" % ((start + at * step) % 400): value for at in range(70)})
+    for start, step, size in runs:
+        machine.put({b"%03d" % ((start + at * step) % 400): bytes(size) or None for at in range(70)})
         machine.teardown()
 
 
 @examples(60)
-@given(st.lists(st.tuples(st.sampled_from(["get", "put", "remove", "checkpoint"]), keys, values), min_size=10))
-def test_packed_leaves_behave_like_the_others(steps: list[tuple[str, bytes, bytes | None]]) -> None:
+@given(st.lists(st.tuples(st.sampled_from(["get", "put", "remove", "checkpoint"]), keys, sizes), min_size=10))
+def test_packed_leaves_behave_like_the_others(steps: list[tuple[str, bytes, int]]) -> None:
     machine = PageEngineMachine()
     machine.put({b"%03d" % number: b"%d" % number for number in range(400) if number % 10})
     machine.begin_checkpoint()
     machine.commit()
     machine.restart(power_loss=False)
-    for step, key, value in steps:
+    for step, key, size in steps:
         machine.open_view()
         if step == "put":
-            machine.put({key: value})
+            machine.put({key: bytes(size) or None})
         elif step == "remove":
             machine.remove_many(int(key), 40, 1)
         elif step == "checkpoint":
