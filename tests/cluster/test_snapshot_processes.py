@@ -48,8 +48,7 @@ async def insert(client: Client, first: int, count: int) -> None:
 
 async def first_indexes(cluster: RealCluster) -> dict[NodeId, int]:
     """Where the log begins on each running node."""
-    reports = dict(zip(cluster.node_ids, await cluster.status(), strict=True))
-    return {id_: status.first_log_index for id_ in cluster.running if (status := reports[id_].status) is not None}
+    return {status.node_id: status.first_log_index for status in await cluster.statuses()}
 
 
 async def wait_for_a_part(directory: Path) -> None:
@@ -86,7 +85,7 @@ async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_
         assert (await first_indexes(cluster))[down] >= 200, "its log begins after a snapshot"
         for node_id in cluster.node_ids:
             async with mynode.trio.connect(addresses(cluster, node_id)) as client:
-                result = await client.execute("SELECT id, value FROM t ORDER BY id")
-            assert result.rows == [(number, f"{number} {VALUE}") for number in range(rows)]
+                result = await client.execute("SELECT id, value = id || ? FROM t ORDER BY id", (f" {VALUE}",))
+            assert result.rows == [(number, True) for number in range(rows)]
         await cluster.kill()
         assert run_check(tmp_path) == EXIT_DONE

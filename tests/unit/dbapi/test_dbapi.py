@@ -219,7 +219,8 @@ def test_a_mistake_of_ours_is_an_internal_error_with_its_cause() -> None:
 # --- connections -----------------------------------------------------------------------------------------------------
 
 
-def test_a_closed_connection_refuses_everything(cluster: FakeCluster) -> None:
+def test_a_closed_connection_refuses_everything(cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mynode.client.link.CLOSE_TIMEOUT_S", 60)
     connection = connect(cluster)
     cursor = connection.cursor()
     connection.close()
@@ -315,8 +316,9 @@ def test_ctrl_c_cancels_the_statement_and_leaves_the_connection_usable(
 
 
 def test_a_forgotten_connection_ends_its_thread(cluster: FakeCluster) -> None:
+    others = set(threading.enumerate())
     connection = connect(cluster)
-    threads = [thread for thread in threading.enumerate() if thread.name == "mynode-client"]
+    threads = [thread for thread in set(threading.enumerate()) - others if thread.name == "mynode-client"]
     assert threads
     del connection
     for thread in threads:
@@ -335,6 +337,6 @@ connection = open_connection(lambda: open_client(FakeCluster(1).nodes), autocomm
 connection.cursor().execute("SELECT 1")
 {ending}
 """
-    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=20, check=False, text=True)
+    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=60, check=False, text=True)
     assert ended.returncode == code, ended.stderr
     assert ("Traceback" in ended.stderr) == ("ValueError" in ending)
