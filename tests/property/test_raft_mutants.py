@@ -169,7 +169,7 @@ FOUND_BY_SCHEDULES = [
         "a heartbeat's commit index is more than the follower is known to hold",
         Leadership,
         "_begin_round",
-        "min(state.commit, progress.match_index)",
+        "min(commit, progress.match_index)",
         "state.commit",
     ),
     Bug(
