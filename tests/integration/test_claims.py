@@ -12,6 +12,7 @@ from mynode.base.sql_errors import SerializationFailureError
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.testing.in_process import InProcessCluster
+from tests.support.crowd import crowd_on
 
 ROUNDS = 3
 
@@ -107,3 +108,9 @@ async def test_updates_in_opposite_orders_fail_only_with_40001(autojump_clock: M
                 workers.start_soon(work, client, (2, 1))
         nursery.cancel_scope.cancel()
     assert any("deadlock" in message for message in messages)
+
+
+async def test_nextval_with_for_update_is_refused_by_name(autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        answers = await crowd.script(0, "INSERT INTO t VALUES (1); BEGIN; SELECT nextval('s') FROM t FOR UPDATE")
+        assert answers == [[], [], "0A000"]

@@ -74,9 +74,10 @@ class FrontConnection:
         except (trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError):
             refused, self._refused, self.overflow = self.overflow + self._refused, [], []
             replies = [reply for reply in batch if reply is not None]
-            for reply in replies:
-                if not reply.is_final:
-                    self._parts.release()
+            if self._parts.value < CONNECTION_OUTBOX_PARTS:
+                for reply in replies:
+                    if not reply.is_final:
+                        self._parts.release()
             # A session's next reply may have entered the queue while an earlier one waited outside.
             return sorted(replies + refused, key=attrgetter("sequence")) if refused else replies
 

@@ -46,6 +46,7 @@ from mynode.base.limits import (
     MAX_REPLY_FRAME_BYTES,
     MAX_REQUEST_FRAME_BYTES,
     MAX_SESSION_STATE_BYTES,
+    MAX_SESSIONS,
 )
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
 from mynode.rpc.unpacking import unpack_items
@@ -82,6 +83,7 @@ _VALUE_TYPES: Final = frozenset({type(None), bool, int, float, str, bytes, tuple
 
 T = TypeVar("T")
 _SessionId: TypeAlias = Annotated[bytes, Meta(min_length=SESSION_ID_BYTES, max_length=SESSION_ID_BYTES)]
+_Integer: TypeAlias = Annotated[int, Meta(ge=_INT64_MIN, le=MAX_NUMBER)]
 _State: TypeAlias = Annotated[bytes, Meta(max_length=MAX_SESSION_STATE_BYTES)]
 
 
@@ -96,6 +98,16 @@ class _Execute(Frozen):
     floor: Natural
     transaction: Natural | None = None
     state: _State | None = None
+
+
+class _PlainExecute(_Execute):
+    """The usual request. msgspec checks all of it while it decodes it, in a third of the time."""
+
+    kind: Literal[1]
+    parameters: Annotated[tuple[_Integer | str | float | bool | None, ...], Meta(max_length=MAX_PARAMETERS)]
+
+
+_PLAIN_FRAME: Final = msgspec.msgpack.Decoder(Annotated[list[_PlainExecute], Meta(max_length=MAX_SESSIONS)])
 
 
 class _Control(Frozen):
@@ -169,7 +181,10 @@ def encode_request(request: SessionRequest) -> bytes:
 
 def decode_requests(batch: bytes) -> list[SessionRequest]:
     """Decode the requests of one frame, in order; raises `ProtocolViolationError`."""
-    return list(map(_request, unpack_items(batch, unpack_value)))
+    try:
+        return [_statement(sent, sent.parameters) for sent in _PLAIN_FRAME.decode(batch)]
+    except ValueError:
+        return list(map(_request, unpack_items(batch, unpack_value)))
 
 
 def _request(item: object) -> SessionRequest:
@@ -181,17 +196,21 @@ def _request(item: object) -> SessionRequest:
     sent = _checked(item, _Execute)
     rows = _rows(sent.parameters) if sent.kind == _REPEAT else (sent.parameters,)
     _check_parameters(rows)
+    return _statement(sent, rows[0], rows[1:])
+
+
+def _statement(sent: _Execute, parameters: Row, more: tuple[Row, ...] = ()) -> StatementRequest:
     return StatementRequest(
         sent.session_id,
         sent.sequence,
         sent.sql,
-        rows[0],
+        parameters,
         sent.timeout_ms,
         sent.is_retry,
         sent.floor,
         sent.state,
         sent.transaction,
-        rows[1:],
+        more,
     )
 
 

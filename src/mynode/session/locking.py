@@ -25,6 +25,7 @@ from mynode.base.limits import MAX_CLAIMS_AT_ONCE
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DeadlockError,
+    FeatureNotSupportedError,
     LockNotAvailableError,
     ReadOnlyTransactionError,
     SerializationFailureError,
@@ -93,6 +94,11 @@ class Locking:
         query = parsed.ast
         if not isinstance(query, ast.Query):
             unreachable("only queries lock rows")
+        if not parsed.is_read_only:  # The query runs several times, and its writes would be dropped.
+            raise FeatureNotSupportedError(
+                "nextval and setval are not supported with FOR UPDATE or FOR SHARE in a transaction",
+                hint="Lock the rows first, and call the function in a second statement.",
+            )
         keyed = replace(parsed, text=f"{parsed.text}\0keys", ast=replace(query, gives_keys=True))
         wait = _WAITS[query.locking[0].wait]
         is_shared = all(clause.is_shared for clause in query.locking)

@@ -528,14 +528,13 @@ def python_types(values: Sequence[Value]) -> tuple[type, ...]:
     A number sent as a parameter thus gets the same type as its literal. The class of a tuple depends on its elements.
     Raises `DatatypeMismatchError` if their types differ.
     """
-    types = tuple(map(type, values))
-    if datetime in types or tuple in types:
-        return tuple(map(_python_type, values))
-    if int in types:
-        for value in values:
-            if type(value) is int and not -MAX_INTEGER <= value <= MAX_INTEGER:
-                return tuple(map(_python_type, values))
-    return types
+    types: list[type] = []
+    for value in values:
+        if type(value) is int:
+            types.append(int if -MAX_INTEGER <= value <= MAX_INTEGER else WideInteger)
+        else:
+            types.append(str if type(value) is str else _python_type(value))
+    return tuple(types)
 
 
 def _python_type(value: Value) -> type:
