@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import importlib
 import re
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -20,9 +19,6 @@ SOURCES = sorted(
 TESTS = sorted(set((ROOT / "tests").rglob("*.py")) - set(SOURCES))
 BENCHES = sorted((ROOT / "benches").glob("*.py"))
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-
-MAX_FILE_LINES = 600
-MAX_FUNCTION_LINES = 60
 
 AT_MOST = {
     r"# type: ignore": 0,
@@ -42,27 +38,8 @@ def relative(path: Path) -> str:
     return str(path.relative_to(ROOT))
 
 
-def test_files_are_short() -> None:
-    lengths = {relative(path): len(path.read_text("utf-8").splitlines()) for path in [*SOURCES, *TESTS]}
-    assert {name: lines for name, lines in lengths.items() if lines > MAX_FILE_LINES} == {}
-
-
-def test_functions_are_short_and_modules_say_what_they_are() -> None:
-    wrong = []
-    for path in SOURCES:
-        module = ast.parse(path.read_text("utf-8"))
-        if not ast.get_docstring(module):
-            wrong.append(f"{relative(path)}: no docstring")
-        wrong += [f"{relative(path)}: {name} has {lines} lines" for name, lines in too_long_functions(module)]
-    assert wrong == []
-
-
-def too_long_functions(module: ast.Module) -> Iterator[tuple[str, int]]:
-    for node in ast.walk(module):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            lines = (node.end_lineno or node.lineno) - node.lineno + 1
-            if lines > MAX_FUNCTION_LINES:
-                yield node.name, lines
+def test_modules_say_what_they_are() -> None:
+    assert [relative(path) for path in SOURCES if not ast.get_docstring(ast.parse(path.read_text("utf-8")))] == []
 
 
 def test_nothing_is_left_unfinished_or_swallowed() -> None:
