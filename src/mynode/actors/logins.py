@@ -46,6 +46,8 @@ FAILURE_S: Final = 1.0
 """How long a client waits for the answer to a wrong password."""
 FRESH_ROLES_S: Final = 2.0
 """How long a login waits for a quorum before it uses the roles that this node knows."""
+FRESH_DEFAULTS_S: Final = 0.5
+"""Likewise for the stored defaults of settings. It is shorter, because even a login on trust waits for them."""
 CATCHING_UP_S: Final = 4.0
 """How long a login waits for a node that has just started; shorter than MyNode's clients wait."""
 _LOGGED_CHARS: Final = 63
@@ -111,9 +113,11 @@ class Logins:
         return id_of(await self._sessions.roles(fresh=False), user)
 
     async def catch_up(self) -> None:
-        """Call this before a login that gives access to data. Raises `NoQuorumError`; see above."""
-        if not self._has_caught_up:
-            await self._newest_roles(CATCHING_UP_S)
+        """Call this before a login that gives access to data. Raises `NoQuorumError`; see above.
+
+        The client's sessions then begin with all stored defaults that were acknowledged before it connected.
+        """
+        await self._newest_roles(FRESH_DEFAULTS_S if self._has_caught_up else CATCHING_UP_S)
         if not self._has_caught_up:
             raise NoQuorumError("this node has had no quorum since it started", hint="Use another node.")
 

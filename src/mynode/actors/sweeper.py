@@ -19,7 +19,7 @@ from mynode.raft.membership import Membership
 from mynode.relation.names import TEMPORARY
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.api import StatementRequest
-from mynode.session.settings import DATABASE, Settings
+from mynode.session.settings import DATABASE, WITHOUT_LIMITS, Settings
 from mynode.session.standing import Standings
 from mynode.session.state import SessionState
 
@@ -76,7 +76,7 @@ class SweeperActor:
         return node not in self._membership().members
 
     async def _drop(self, database: str, schema: str) -> None:
-        settings = Settings().set(DATABASE, (database,), local=False, position=None)
+        settings = Settings({DATABASE: database, **WITHOUT_LIMITS})
         request = StatementRequest(
             self._random.randbytes(16),
             *(1, f"DROP SCHEMA IF EXISTS {schema} CASCADE", (), 1000 * DEFAULT_STATEMENT_TIMEOUT_S),

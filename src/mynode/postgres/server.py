@@ -182,6 +182,7 @@ def _reported(user: str, *, is_superuser: bool) -> dict[str, str]:
 
 
 async def _enter(session: PostgresSession, database: str, user: str) -> None:
+    await session.run("RESET ALL")  # Its reply reports the stored defaults.
     if database in (FIRST_NAME, *ALSO_FIRST):
         return
     try:

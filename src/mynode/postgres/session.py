@@ -247,8 +247,11 @@ class PostgresSession:
     async def _leave_implicit(self, sql: str) -> bool:
         control = await in_turns(len(sql), partial(parse, sql))
         match control:
-            case ast.Begin(is_read_only=True):
-                await self.run("SET TRANSACTION READ ONLY")
+            case ast.Begin(is_read_only=is_read_only, isolation=isolation):
+                if isolation is not None:
+                    await self.run(f"SET TRANSACTION ISOLATION LEVEL {isolation}")
+                if is_read_only is not None:
+                    await self.run(f"SET TRANSACTION READ {'ONLY' if is_read_only else 'WRITE'}")
             case (
                 ast.Savepoint() | ast.RollbackTo() | ast.Release() | ast.Commit(chains=True) | ast.Rollback(chains=True)
             ):

@@ -31,12 +31,15 @@ from mynode.relation.catalog_codec import (
     encode_view,
 )
 from mynode.relation.counters import counter_key
+from mynode.relation.defaults import Defaults, decode_defaults, mark_if_new
 from mynode.relation.keys import (
     ABOVE,
     ACCESS_CHANGED,
     CATALOG_END,
     DATABASES,
     DATABASES_END,
+    DEFAULTS,
+    DEFAULTS_END,
     NEXT_ID,
     ROLES,
     ROLES_END,
@@ -97,6 +100,7 @@ class Catalog:
         schemas: all schemas that can have tables, by name.
         databases: all databases, by name.
         roles: all roles, by name.
+        defaults: the stored defaults of settings.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -108,6 +112,7 @@ class Catalog:
     database: DatabaseId = FIRST_DATABASE
     databases: Mapping[str, Database] = field(default_factory=lambda: {FIRST_NAME: Database()})
     roles: Roles = field(default_factory=lambda: {role.name: role for role in ALWAYS})
+    defaults: Defaults = field(default_factory=dict)
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -149,6 +154,7 @@ class Catalog:
             database,
             known,
             roles(source),
+            defaults=decode_defaults(_records(source, DEFAULTS, DEFAULTS_END)),
         )
 
     def relations(self) -> Iterator[Table | View | Sequence]:
@@ -280,6 +286,7 @@ def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
 
     A session's temporary schema is exempt, because nobody else creates names in it.
     """
+    mark_if_new(transaction)
     if is_temporary(schema):
         transaction.put(temporary_changed_key(transaction.database), b"")
         return

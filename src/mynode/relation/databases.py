@@ -31,6 +31,7 @@ from mynode.relation.catalog import (
     mark_changed,
     relation_keys,
 )
+from mynode.relation.defaults import drop_defaults, mark_if_new
 from mynode.relation.keys import database_key, schemas_range
 
 ALSO_FIRST: Final = frozenset(("postgres", "template0", "template1"))
@@ -56,6 +57,7 @@ def create_database(transaction: Transaction, name: str) -> DatabaseId:
     if name in known or name in ALSO_FIRST:
         raise DuplicateDatabaseError(f'database "{name}" already exists')
     free = next(number for number in count(1) if number not in known.values())
+    mark_if_new(transaction)
     transaction.put(database_key(name), msgpack.packb(free))
     return free
 
@@ -87,4 +89,5 @@ def drop_database(transaction: Transaction, name: str) -> None:
         mark_changed(transaction)
     finally:
         transaction.database = here
+    drop_defaults(transaction, database=database)
     transaction.delete(database_key(name))

@@ -5,6 +5,8 @@
 | 01 "c"                                     | empty; written by all changes of the catalog|
 | 01 "ct"                                    | likewise for temporary tables; nobody reads |
 |                                            | it, so they conflict with nothing           |
+| 01 "g" role id (8) database id (8)         | stored defaults of settings, `defaults`     |
+| 01 "l"                                     | empty; the mark of a new cluster, `defaults`|
 | 01 "n"                                     | the next table or index id, msgpack integer |
 | 01 "p"                                     | empty; written by all changes of roles and  |
 |                                            | of privileges on schemas and databases      |
@@ -43,6 +45,9 @@ from mynode.relation.names import RelationKey
 NEXT_ID: Final = CATALOG + b"n"
 DATABASES: Final = CATALOG + b"b"
 DATABASES_END: Final = CATALOG + b"c"
+DEFAULTS: Final = CATALOG + b"g"
+DEFAULTS_END: Final = CATALOG + b"h"
+BEGAN_WITH_LEVELS: Final = CATALOG + b"l"
 ACCESS_CHANGED: Final = CATALOG + b"p"
 ROLES: Final = CATALOG + b"r"
 ROLES_END: Final = CATALOG + b"s"

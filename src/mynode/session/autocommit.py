@@ -52,6 +52,7 @@ from mynode.session.index_build import IndexBuild
 from mynode.session.lane import may_enter
 from mynode.session.lane_api import LaneRefusal, LaneSettled
 from mynode.session.runner import Runner, as_of
+from mynode.session.settings import HISTORY_RETENTION
 from mynode.session.steps import (
     Done,
     Steps,
@@ -63,7 +64,7 @@ from mynode.session.steps import (
     propose,
     run_in_lane,
 )
-from mynode.session.system_settings import alter_system
+from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast
 from mynode.values.interval_texts import USUAL_STYLE
@@ -119,8 +120,8 @@ class Autocommit:
     def _settle(self, write: Write, view: ReadView) -> Steps[Done | Committed | Refused]:
         """Run the statement until it has an outcome."""
         text, contention = write.parsed.text, self._contention
-        if isinstance(write.parsed.control, ast.AlterSystem):
-            return (yield from alter_system(self._runner.session_id, write, write.parsed.control))
+        if isinstance(write.parsed.control, ast.AlterSystem) and write.parsed.control.name == HISTORY_RETENTION:
+            return (yield from alter_retention(self._runner.session_id, write, write.parsed.control))
         is_for_lane = to_lane_at_once = (
             contention.expects_loss(text)
             and self._may_enter_lane(write)
@@ -148,6 +149,7 @@ class Autocommit:
         standing = self._runner.standing
         is_usual = (
             standing.database == FIRST_NAME
+            and not standing.state.settings.is_read_only
             and standing.time_zone is UTC
             and standing.interval_style == USUAL_STYLE
             and standing.search_path == read_path(DEFAULT_PATH, standing.identity.role)

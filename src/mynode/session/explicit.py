@@ -75,12 +75,12 @@ class ExplicitTransactions:
     def control(self, request: StatementRequest, control: ast.TransactionControl) -> Steps[None]:
         """Run BEGIN, COMMIT, ROLLBACK or a savepoint statement. For warnings that can be errors, see `_in_vain`."""
         match control:
-            case ast.Begin(is_read_only=is_read_only):
+            case ast.Begin():
                 if self._standing.block is not None:
                     self._standing.check_usable()
                     yield self._in_vain(request, "BEGIN", ActiveTransactionError(_ACTIVE))
                     return
-                self.begin(request.sequence, is_read_only=is_read_only)
+                self.begin(request.sequence, control.isolation, control.is_read_only)
                 yield self._runner.done(request, BEGUN, request.floor)
             case ast.Commit(chains=chains):
                 yield from self._commit(request, chains)
@@ -110,11 +110,12 @@ class ExplicitTransactions:
             case _:
                 assert_never(control)
 
-    def begin(self, number: int, *, is_read_only: bool) -> None:
-        """Begin a transaction, with the sequence number of its BEGIN."""
-        self._standing.block = TransactionBlock(
-            number, is_read_only=is_read_only, now=self._runner.now(), settings=self._standing.state.settings
-        )
+    def begin(self, number: int, isolation: str | None = None, is_read_only: bool | None = None) -> None:
+        """Begin a transaction, with the sequence number of its BEGIN. The settings supply the modes that are None."""
+        settings = self._standing.state.settings
+        block = TransactionBlock(number, is_read_only=settings.is_read_only, now=self._runner.now(), settings=settings)
+        block.set_modes(isolation, is_read_only)
+        self._standing.block = block
 
     def _continue(self, ended: TransactionBlock | None, chains: bool) -> None:
         """After COMMIT AND CHAIN, begin a transaction like the one that has ended.
@@ -122,7 +123,7 @@ class ExplicitTransactions:
         It has the same number, because the client continues on the same node.
         """
         if chains and ended is not None:
-            self.begin(ended.number, is_read_only=ended.is_read_only)
+            self.begin(ended.number, ended.isolation, ended.is_read_only)
 
     def _in_vain(self, request: StatementRequest, tag: str, why: SqlError) -> Emit:
         """The reply to a BEGIN inside a transaction, or a COMMIT outside.

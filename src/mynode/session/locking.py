@@ -80,7 +80,9 @@ class Locking:
 
         The session's actor releases the claims after the statement, because the session is not in a transaction.
         """
-        own = TransactionBlock(request.sequence, is_read_only=False, now=self._runner.now(), settings=settings)
+        own = TransactionBlock(
+            request.sequence, is_read_only=settings.is_read_only, now=self._runner.now(), settings=settings
+        )
         return self.run(request, parsed, own)
 
     def run(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:

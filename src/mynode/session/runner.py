@@ -14,7 +14,7 @@ from random import Random
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import SessionId, Version
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import ReadOnlyTransactionError, SqlError
 from mynode.machine.outcomes import Committed, Refused
 from mynode.mvcc.keyspace import FIRST_DATABASE, ROWS
 from mynode.mvcc.transaction import Transaction
@@ -34,9 +34,10 @@ from mynode.session.repeated import repeated
 from mynode.session.settings import shown_columns
 from mynode.session.standing import Standing
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
+from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
-from mynode.session.transaction_block import TransactionBlock
+from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
@@ -226,6 +227,10 @@ class Runner:
         Raises the statement's `SqlError`, `NumbersNeeded`, or `ProgramLimitExceededError` if the rows are too large for
         the outcome table.
         """
+        if isinstance(parsed.control, ast.AlterSystem):
+            return alter_system(transaction, parsed.control, self._engine.catalog(transaction))
+        if self.standing.state.settings.is_read_only:
+            raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             return change_databases(transaction, parsed.control, self._engine.catalog(transaction))
         run, prepared = self._started(request, parsed, transaction, now)
@@ -292,7 +297,7 @@ class Runner:
     @property
     def lock_timeout_ms(self) -> int:
         """How long the session waits for rows that others have claimed; 0: without a limit."""
-        return self.standing.state.settings.milliseconds("lock_timeout")
+        return self.standing.state.settings.lock_timeout_ms
 
     def cursor(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime

@@ -25,15 +25,16 @@ from mynode.relation.roles import SUPERUSER, use_identity
 from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
-from mynode.session.effects import Limit
+from mynode.session.effects import Limit, OpenView
 from mynode.session.explicit import BEGUN, COMMITTED, ExplicitTransactions
 from mynode.session.locking import Locking, has_read_first, locks
 from mynode.session.runner import Runner, as_of
+from mynode.session.settings import SERIALIZABLE
 from mynode.session.short import BEGINS, COMMITS, Shortcut, Way, is_small
 from mynode.session.standing import Standings
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
-from mynode.session.steps import Steps, WriteResult
+from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
@@ -216,6 +217,9 @@ class Session:
                 yield self._runner.refusal(request, error)
                 return
         try:
+            if standing.needs_defaults and standing.block is None:
+                view = yield from open_view(OpenView(request.floor))
+                standing.take_defaults(view, self._engine.catalog(view))
             standing.set_variables()
             if (timeout_ms := standing.timeout_ms) is not None:
                 yield Limit(timeout_ms)
@@ -266,6 +270,8 @@ class Session:
             if locks(parsed) and as_of(parsed) is None:
                 return self._locking.run_alone(request, parsed, standing.state.settings)
             return self._autocommit.read(request, parsed)
+        if standing.state.settings.is_read_only and isinstance(parsed.ast, ast.Query) and not request.is_retry:
+            return self._autocommit.read(request, parsed)  # `nextval` refuses to run there.
         return self._autocommit.write(request, parsed)
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:
@@ -293,7 +299,7 @@ class Session:
         standing, sql = self.standing, request.sql
         if request.is_retry or request.more or request.portal or not request.timeout_ms or standing.temporary:
             return None
-        if request.state is not None or request.declared is not None or standing.is_tracing:
+        if request.state is not None or request.declared is not None or standing.is_tracing or standing.needs_defaults:
             return None
         block = standing.block
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
@@ -310,6 +316,8 @@ class Session:
         """How a statement that has passed `if_short` runs; None if it must take the usual way after all."""
         block = self.standing.block
         if block is None:
+            if self.standing.state.settings.is_read_only and counts.kind != "select":
+                return None
             return "at once" if counts.kind == "other" else "autocommit"
         transaction = block.transaction
         if counts.kind != "other":
@@ -335,7 +343,7 @@ class Session:
         standing = self.standing
         block = standing.block
         if block is None:
-            self._explicit.begin(request.sequence, is_read_only=False)
+            self._explicit.begin(request.sequence, SERIALIZABLE if SERIALIZABLE in request.sql.lower() else None)
             return self.short_reply(request, BEGUN, request.floor)
         if counts.kind == "other" or block.transaction is None:
             return self.short_reply(

@@ -34,6 +34,7 @@ from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity
 from mynode.session.api import ColumnInfo, Notice, Row
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.values.interval_texts import STYLES, USUAL_STYLE
 from mynode.values.time_zones import zone_named
 
@@ -53,7 +54,18 @@ TRACING: Final = "tracing"
 TRACE: Final = "trace"
 """Not a setting: `SHOW TRACE` shows the last trace."""
 HISTORY_RETENTION: Final = "history_retention"
-"""The only setting of the whole cluster; see `session.system_settings`."""
+ISOLATION_LEVELS: Final = "isolation_levels"
+"""The two settings that only ALTER SYSTEM can change; see `session.system_settings`."""
+ISOLATION: Final = "transaction_isolation"
+READ_ONLY: Final = "transaction_read_only"
+"""The two settings that belong to a transaction; see `session.transaction_block`."""
+DEFAULT_ISOLATION: Final = "default_transaction_isolation"
+DEFAULT_READ_ONLY: Final = "default_transaction_read_only"
+SERIALIZABLE: Final = "serializable"
+LEVELS: Final = (SERIALIZABLE, "repeatable read", "read committed", "read uncommitted")
+"""The isolation levels, the strongest first."""
+WITHOUT_LIMITS: Final = {DEFAULT_READ_ONLY: "off", ROLE: NO_ROLE, "statement_timeout": "0"}
+"""What the node's own sessions set, so that no stored default stops their work."""
 _MAX_DURATION_MS: Final = 24 * 3_600_000
 _UNITS_MS: Final = {"ms": 1, "s": 1_000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 _HOURS: Final = re.compile(r"-?[0-9]{1,2}(?:\.[0-9]{1,4})?", re.ASCII)
@@ -82,34 +94,26 @@ class Settings:
         session: the values of SET.
         local: the values of SET LOCAL. They hide those of SET until the transaction ends.
         initial: the values from the client's start-up, to which RESET returns.
+        defaults: the stored defaults (`relation.defaults`), which all other values hide.
     """
 
     session: Mapping[str, str] = field(default_factory=dict)
     local: Mapping[str, str] = field(default_factory=dict)
     initial: Mapping[str, str] = field(default_factory=dict)
+    defaults: Mapping[str, str] = field(default_factory=dict)
 
-    def set(self, name: str, values: tuple[str, ...] | None, *, local: bool, position: int | None) -> Settings:
-        """A copy with one setting changed. If `values` is None, the setting returns to its default.
+    def set(self, name: str, text: str | None, *, local: bool = False, position: int | None = None) -> Settings:
+        """A copy with one setting changed. If `text` is None, the setting returns to its default.
 
-        Raises:
-            UndefinedSettingError, CannotChangeSettingError: there is no such setting, or SET cannot change it.
-            InvalidParameterValueError, FeatureNotSupportedError: the setting does not accept the value.
-            ProgramLimitExceededError: there are too many settings, or the value is too long.
+        Raises the errors of `read_value`, or `ProgramLimitExceededError` if there are too many settings.
         """
-        setting = find_setting(name, position)
-        if setting.read is None:
-            raise CannotChangeSettingError(f'parameter "{name}" cannot be changed', position=position)
-        if values is None and name in self.initial:
-            values = (self.initial[name],)
-        given = setting.default if values is None else ", ".join(values)
-        if len(given) > MAX_SETTING_BYTES or len(given.encode()) > MAX_SETTING_BYTES:
-            raise ProgramLimitExceededError(f'the value of "{name}" has more than {MAX_SETTING_BYTES:,} bytes')
-        text = given if values is None else setting.read(name, given)
+        text = read_value(name, self.initial.get(name) if text is None else text, position)
         if local:
+            text = self.defaults.get(name, find_setting(name, position).default) if text is None else text
             return self._bounded(replace(self, local={**self.local, name: text}))
         others = {key: value for key, value in self.session.items() if key != name}
         hidden = {key: value for key, value in self.local.items() if key != name}
-        return self._bounded(Settings(others if values is None else {**others, name: text}, hidden, self.initial))
+        return self._bounded(replace(self, session=others if text is None else {**others, name: text}, local=hidden))
 
     def reset(self, kept: Container[str] = (DATABASE, ROLE, AUTHORIZATION)) -> Settings:
         """The settings after RESET ALL.
@@ -117,22 +121,17 @@ class Settings:
         The session stays in its database, because connection pools send RESET ALL between two users of a connection.
         """
         remaining = {name: value for name, value in self.session.items() if name in kept}
-        return Settings({**self.initial, **remaining}, {}, self.initial)
+        return replace(self, session={**self.initial, **remaining}, local={})
+
+    @cached_property
+    def changed(self) -> Mapping[str, str]:
+        """The current values of the settings that were set in any way."""
+        return {**self.defaults, **self.session, **self.local}
 
     def get(self, name: str, position: int | None = None) -> str:
         """The current value. Raises `UndefinedSettingError`."""
-        found = self.local.get(name, self.session.get(name))
+        found = self.changed.get(name)
         return find_setting(name, position).default if found is None else found
-
-    def listed(self) -> list[tuple[str, str, str, bool]]:
-        """The name, value and description of each setting, and whether SET can change it.
-
-        Application-defined settings are not included.
-        """
-        return [
-            (name, self.get(name), setting.description, setting.read is not None)
-            for name, setting in sorted(SETTINGS.items())
-        ]
 
     def without_local(self) -> Settings:
         """The settings after the end of a transaction."""
@@ -140,8 +139,33 @@ class Settings:
 
     def milliseconds(self, name: str) -> int:
         """The value of a setting that is a duration. 0 means no limit."""
-        found = self.local.get(name, self.session.get(name))
-        return 0 if found is None else _milliseconds(name, found)
+        found = self.changed.get(name, SETTINGS[name].default)
+        return 0 if found == "0" else _milliseconds(name, found)
+
+    @cached_property
+    def isolation(self) -> str:
+        """The level that new transactions ask for: one of `LEVELS`."""
+        return self.get(DEFAULT_ISOLATION)
+
+    @cached_property
+    def has_levels(self) -> bool:
+        """Whether levels below SERIALIZABLE take effect."""
+        return self.get(ISOLATION_LEVELS) == "on"
+
+    @cached_property
+    def is_read_only(self) -> bool:
+        """Whether new transactions are READ ONLY."""
+        return self.get(DEFAULT_READ_ONLY) == "on"
+
+    @cached_property
+    def lock_timeout_ms(self) -> int:
+        """How long a statement waits for a lock. 0 means no limit."""
+        return self.milliseconds("lock_timeout")
+
+    @cached_property
+    def deadlock_timeout_ms(self) -> int:
+        """How long a statement waits for a lock before it is checked for a deadlock."""
+        return self.milliseconds("deadlock_timeout")
 
     @cached_property
     def reported(self) -> Mapping[str, str]:
@@ -151,22 +175,22 @@ class Settings:
     @cached_property
     def time_zone(self) -> tzinfo:
         """The time zone of the session's statements."""
-        found = self.local.get("timezone", self.session.get("timezone"))
+        found = self.changed.get("timezone")
         return UTC if found is None else zone_named(found)
 
     @cached_property
     def interval_style(self) -> str:
         """The style in which the session's statements write intervals."""
-        return self.local.get("intervalstyle") or self.session.get("intervalstyle") or USUAL_STYLE
+        return self.changed.get("intervalstyle", USUAL_STYLE)
 
     def search_path(self, role: str) -> SearchPath:
         """The schemas in which the session's statements look up names, given the current role."""
-        return read_path(self.local.get(SEARCH_PATH, self.session.get(SEARCH_PATH, DEFAULT_PATH)), role)
+        return read_path(self.changed.get(SEARCH_PATH, DEFAULT_PATH), role)
 
     def identity(self, login: Identity) -> Identity:
         """The identity under which statements run: `login`, as changed by SET ROLE and SET SESSION AUTHORIZATION."""
-        user = self.local.get(AUTHORIZATION, self.session.get(AUTHORIZATION))
-        role = self.local.get(ROLE, self.session.get(ROLE, NO_ROLE))
+        user = self.changed.get(AUTHORIZATION)
+        role = self.changed.get(ROLE, NO_ROLE)
         if user is None and role == NO_ROLE:
             return login
         user = login.user if user is None else user
@@ -181,7 +205,7 @@ class Settings:
     @cached_property
     def is_tracing(self) -> bool:
         """Whether the session traces its statements."""
-        return self.local.get(TRACING, self.session.get(TRACING)) == "on"
+        return self.changed.get(TRACING) == "on"
 
     @cached_property
     def statement_timeout_ms(self) -> int | None:
@@ -190,7 +214,7 @@ class Settings:
         None means that the session has not set it, so the client decides.
         """
         name = "statement_timeout"
-        return self.milliseconds(name) if name in self.session or name in self.local else None
+        return self.milliseconds(name) if name in self.changed else None
 
     def _bounded(self, settings: Settings) -> Settings:
         if len(settings.session) + len(settings.local) > MAX_SESSION_SETTINGS:
@@ -216,6 +240,30 @@ def find_setting(name: str, position: int | None) -> Setting:
     )
 
 
+def read_value(name: str, text: str | None, position: int | None = None) -> str | None:
+    """The text that SHOW returns after a SET to this text. None, for the default, stays None.
+
+    Raises:
+        UndefinedSettingError, CannotChangeSettingError: there is no such setting, or SET cannot change it.
+        InvalidParameterValueError, FeatureNotSupportedError: the setting does not accept the value.
+        ProgramLimitExceededError: the value is too long.
+    """
+    setting = find_setting(name, position)
+    if setting.read is None:
+        hint = "Use ALTER SYSTEM." if name in (HISTORY_RETENTION, ISOLATION_LEVELS) else None
+        raise CannotChangeSettingError(f'parameter "{name}" cannot be changed', position=position, hint=hint)
+    if text is None:
+        return None
+    if len(text) > MAX_SETTING_BYTES or len(text.encode()) > MAX_SETTING_BYTES:
+        raise ProgramLimitExceededError(f'the value of "{name}" has more than {MAX_SETTING_BYTES:,} bytes')
+    return setting.read(name, text)
+
+
+def text_of(name: str, values: tuple[str, ...] | None) -> str | None:
+    """The values of a SET as one text, as `set_config` takes it. None stands for DEFAULT."""
+    return None if values is None else ", ".join(map(quoted, values) if name == SEARCH_PATH else values)
+
+
 def shows_system(show: ast.Show) -> bool:
     """Whether this SHOW needs the settings of the whole cluster."""
     return show.name in (None, HISTORY_RETENTION)
@@ -229,29 +277,20 @@ def shown_columns(show: ast.Show) -> tuple[ColumnInfo, ...]:
     return tuple(ColumnInfo(name, "text") for name in names)
 
 
-def shown(
-    show: ast.Show, settings: Settings, system: Mapping[str, str], *, is_read_only: bool
-) -> tuple[tuple[ColumnInfo, ...], list[Row]]:
+def shown(show: ast.Show, settings: Settings, others: Mapping[str, str]) -> tuple[tuple[ColumnInfo, ...], list[Row]]:
     """The columns and the rows that SHOW returns. Raises `UndefinedSettingError`.
 
-    Args:
-        show: the statement.
-        settings: the session's settings.
-        system: the cluster's settings, if `shows_system`.
-        is_read_only: whether the transaction is READ ONLY.
+    `others` has the values that `settings` does not know: those of the transaction, and of the cluster if
+    `shows_system`.
     """
 
     def value(name: str) -> str:
-        if name in system:
-            return system[name]
-        if name == "transaction_read_only":
-            return "on" if is_read_only else "off"
-        return settings.get(name, show.position)
+        return others[name] if name in others else settings.get(name, show.position)
 
     columns = shown_columns(show)
     if show.name is not None:
         return columns, [(value(show.name),)]
-    own = {name for name in (*settings.session, *settings.local) if name not in SETTINGS}
+    own = {name for name in settings.changed if name not in SETTINGS}
     names = sorted({*SETTINGS, *own})
     return columns, [(name, value(name), find_setting(name, None).description) for name in names]
 
@@ -312,7 +351,8 @@ def _search_path(_: str, text: str) -> str:
     return text
 
 
-def _boolean(name: str, text: str) -> str:
+def read_boolean(name: str, text: str) -> str:
+    """Reads a Boolean value as `on` or `off`. Raises `InvalidParameterValueError`."""
     word = text.strip().lower()
     if word in ("on", "true", "yes", "1"):
         return "on"
@@ -354,13 +394,12 @@ def _only(shown: str, *known: str) -> Callable[[str, str], str]:
 
 
 _MESSAGE_LEVELS: Final = ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error")
-_ISOLATION_LEVELS: Final = ("serializable", "repeatable read", "read committed", "read uncommitted")
 _OF_APPLICATIONS: Final = Setting("", "Defined by the application.", _any_text)
 
 SETTINGS: Final[Mapping[str, Setting]] = {
     "application_name": Setting("", "The application's name.", _any_text),
     "bytea_output": Setting("hex", "How BYTEA is shown as text.", _only("hex")),
-    "check_function_bodies": Setting("on", "Has no effect: there are no functions to define.", _boolean),
+    "check_function_bodies": Setting("on", "Has no effect: there are no functions to define.", read_boolean),
     "client_encoding": Setting("UTF8", "The client's character set.", _encoding),
     "client_min_messages": Setting(
         "notice",
@@ -368,18 +407,18 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         _one_of(*_MESSAGE_LEVELS),
     ),
     "copy_from_atomic_enabled": Setting(
-        "on", "Whether COPY FROM is one transaction. If off, it commits in parts and has no size limit.", _boolean
+        "on", "Whether COPY FROM is one transaction. If off, it commits in parts and has no size limit.", read_boolean
     ),
     DATABASE: Setting(FIRST_NAME, "The database in which statements run.", _any_text),
     "datestyle": Setting("ISO, MDY", "How dates are shown.", _only("ISO, MDY", "ISO", "ISO, YMD", "ISO, DMY")),
+    "deadlock_timeout": Setting(
+        "1s", "How long a wait for a lock lasts before it is checked for a deadlock.", _duration
+    ),
     "default_table_access_method": Setting("heap", "How tables are stored; always heap.", _only("heap")),
     "default_tablespace": Setting("", "Where tables are stored; always the default.", _only("", "pg_default")),
-    "default_transaction_isolation": Setting(
-        "serializable",
-        "The isolation of new transactions; always serializable.",
-        _one_of(*_ISOLATION_LEVELS, shown="serializable"),
-    ),
-    "escape_string_warning": Setting("on", "Has no effect: there are no such warnings.", _boolean),
+    DEFAULT_ISOLATION: Setting(SERIALIZABLE, "The isolation level of new transactions.", _one_of(*LEVELS)),
+    DEFAULT_READ_ONLY: Setting("off", "Whether new transactions are READ ONLY.", read_boolean),
+    "escape_string_warning": Setting("on", "Has no effect: there are no such warnings.", read_boolean),
     "extra_float_digits": Setting(
         "1", "Floats are shown exactly, with the fewest digits.", _one_of("0", "1", "2", "3", shown="1")
     ),
@@ -392,11 +431,12 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         _duration,
     ),
     "intervalstyle": Setting("postgres", "How intervals are shown.", _one_of(*STYLES)),
-    "jit": Setting("off", "Has no effect: SQL is always compiled.", _boolean),
-    "lock_timeout": Setting("0", "How long FOR UPDATE waits for rows that others claimed; 0: no limit.", _duration),
+    ISOLATION_LEVELS: Setting("on", "Whether levels below SERIALIZABLE take effect; set by ALTER SYSTEM."),
+    "jit": Setting("off", "Has no effect: SQL is always compiled.", read_boolean),
+    "lock_timeout": Setting("0", "How long a statement waits for a lock; 0: no limit.", _duration),
     "max_index_keys": Setting("32", "The limit of index columns that is reported to clients."),
     "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "The maximum length of a name, in bytes."),
-    "row_security": Setting("on", "Has no effect: there are no policies.", _boolean),
+    "row_security": Setting("on", "Has no effect: there are no policies.", read_boolean),
     ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", _any_text),
     SEARCH_PATH: Setting(
         DEFAULT_PATH,
@@ -411,16 +451,12 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "statement_timeout": Setting(
         "0", "A statement that takes longer is cancelled; 0: no limit. Until it is set, the client decides.", _duration
     ),
-    "synchronize_seqscans": Setting("on", "Has no effect: a scan always begins at the first row.", _boolean),
+    "synchronize_seqscans": Setting("on", "Has no effect: a scan always begins at the first row.", read_boolean),
     "synchronous_commit": Setting("on", "Commits always wait for a majority of the disks.", _only("on")),
     "timezone": Setting("UTC", "The time zone in which dates and times are read and shown.", _time_zone),
-    TRACING: Setting("off", "Trace statements, for SHOW TRACE.", _boolean),
-    "transaction_isolation": Setting(
-        "serializable",
-        "The isolation of this transaction; always serializable.",
-        _one_of(*_ISOLATION_LEVELS, shown="serializable"),
-    ),
+    TRACING: Setting("off", "Trace statements, for SHOW TRACE.", read_boolean),
+    ISOLATION: Setting(SERIALIZABLE, "The isolation level of this transaction.", _one_of(*LEVELS)),
     "transaction_timeout": Setting("0", "Not supported: only 0.", _only("0")),
-    "transaction_read_only": Setting("off", "Whether this transaction is READ ONLY."),
+    READ_ONLY: Setting("off", "Whether this transaction is READ ONLY.", read_boolean),
     "xmloption": Setting("content", "Has no effect: there is no XML.", _only("content", "document")),
 }

@@ -30,17 +30,31 @@ from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MIB
 from mynode.base.measures import Measures
 from mynode.base.sql_errors import CannotChangeSettingError, InsufficientPrivilegeError, NoActiveTransactionError
-from mynode.relation.catalog import FIRST_NAME
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import TransactionStatus
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.hot_tables import HotTables
-from mynode.session.settings import AUTHORIZATION, DATABASE, Settings
+from mynode.session.settings import (
+    AUTHORIZATION,
+    DATABASE,
+    ISOLATION,
+    NO_ROLE,
+    READ_ONLY,
+    ROLE,
+    SETTINGS,
+    Settings,
+    read_value,
+    text_of,
+)
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import Statistics
+from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
+from mynode.sql.binding.privileges import current_role
 from mynode.sql.catalog.tables import STATEMENTS_TABLE
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.time_zones import use_session_zone
@@ -146,6 +160,7 @@ class Standing:
         last_numbers: what `currval` and `lastval` return, see `relation.counters.Numbers`. Another node does not know
             them.
         temporary: the schema of its temporary tables, once it has created one; see `relation.names`.
+        needs_defaults: whether `take_defaults` must be called before the next statement outside a transaction.
         number: identifies the session on its node.
         activity: its current statement.
         tracing: notes about the running statement, if it is traced.
@@ -165,6 +180,7 @@ class Standing:
         "hot_tables",
         "last_numbers",
         "meaning",
+        "needs_defaults",
         "number",
         "state",
         "temporary",
@@ -182,6 +198,7 @@ class Standing:
         self.block: TransactionBlock | None = None
         self.state: SessionState = EMPTY_STATE
         self._told_state: SessionState = EMPTY_STATE
+        self.needs_defaults = True
         self.cursors = Cursors()
         self.last_numbers: dict[int, int] = {}
         self.temporary: str | None = None
@@ -314,10 +331,6 @@ class Standing:
         """The authenticated user. Unlike `identity`, no setting can change this."""
         return self._login.login
 
-    def identity_with(self, settings: Settings) -> Identity:
-        """What `identity` would be with these settings."""
-        return settings.identity(self._login)
-
     @property
     def search_path(self) -> SearchPath:
         """See `Settings.search_path`. The schema of temporary tables is included."""
@@ -345,27 +358,73 @@ class Standing:
     def reported(self) -> Mapping[str, str] | None:
         """See `StatementReply`."""
         settings = self.state.settings
-        return settings.reported if settings.session or settings.local else None
+        return settings.reported if settings.changed else None
 
     def use(self, settings: Settings) -> None:
         """Replace all settings."""
         if settings is not self.state.settings:
             self.state = replace(self.state, settings=settings)
 
-    def get(self, name: str) -> str:
-        """The value of a setting. With `set` and `listed`, this is `sql.functions.system.SessionSettings`."""
-        return self.identity.user if name == AUTHORIZATION else self.state.settings.get(name)
+    def take_defaults(self, view: ReadView, catalog: Catalog) -> None:
+        """Adopt the stored defaults for the session's user and database. `catalog` is any catalog of the view."""
+        defaults, settings = session_defaults(view, catalog, self._login, self.database), self.state.settings
+        if defaults != settings.defaults:
+            self.use(replace(settings, defaults=defaults))
+        self.needs_defaults = False
 
-    def set(self, name: str, text: str, *, local: bool) -> str:
-        """Like SET or SET LOCAL. Returns the value as SHOW does."""
+    def reload(self) -> None:
+        """Read the stored defaults again before the next statement outside a transaction."""
+        self.needs_defaults = True
+
+    @property
+    def isolation(self) -> str:
+        """The level that the open transaction has asked for, or that a statement outside one asks for."""
+        return (self.block or self.state.settings).isolation
+
+    def computed_settings(self) -> dict[str, str]:
+        """The values of the settings that `Settings` does not keep."""
+        is_read_only = (self.block or self.state.settings).is_read_only
+        return {
+            AUTHORIZATION: self.identity.user,
+            ISOLATION: self.isolation,
+            READ_ONLY: "on" if is_read_only else "off",
+        }
+
+    def get(self, name: str) -> str:
+        """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
+        if name in (AUTHORIZATION, ISOLATION, READ_ONLY):
+            return self.computed_settings()[name]
+        return self.state.settings.get(name)
+
+    def set(
+        self, name: str, text: str | None, *, local: bool, catalog: Catalog | None, position: int | None = None
+    ) -> str:
+        """Like SET or SET LOCAL. Returns the value as SHOW does. Only a change of the role needs the catalog."""
         if name == DATABASE:
             raise CannotChangeSettingError(f'parameter "{DATABASE}" can only be changed by SET')
-        self.use(self.state.settings.set(name, (text,), local=local, position=None))
+        settings = self.state.settings
+        if name in (ISOLATION, READ_ONLY):
+            value = read_value(name, text, position) or settings.get(f"default_{name}")
+            if self.block is not None:
+                self.block.set_modes(*((value, None) if name == ISOLATION else (None, value == "on")))
+            return value
+        if name == AUTHORIZATION:
+            settings = settings.set(ROLE, NO_ROLE if ROLE in settings.defaults and text else None, local=local)
+        settings = settings.set(name, text, local=local, position=position)
+        if catalog is not None and name in (ROLE, AUTHORIZATION):
+            current_role(catalog, settings.identity(self._login))
+        self.use(settings)
         return self.get(name)
 
+    text_of = staticmethod(text_of)
+    check_default = staticmethod(check_default)
+
     def listed(self) -> Sequence[tuple[str, str, str, bool]]:
-        """See `Settings.listed`."""
-        return self.state.settings.listed()
+        """The name, value and description of each built-in setting, and whether SET can change it."""
+        return [
+            (name, self.get(name), setting.description, setting.read is not None)
+            for name, setting in sorted(SETTINGS.items())
+        ]
 
     def cancel(self, number: int, *, is_operator: bool) -> bool:
         """See `Standings.cancel`."""
@@ -404,6 +463,7 @@ class Standing:
         if state.prepared and not self._others.has_room(self, state):
             raise NodeBusyError(_TOO_MUCH_PREPARED, hint="Use another node.")
         self.state = self._told_state = state
+        self.needs_defaults = True
 
     def prepare(self, state: SessionState) -> None:
         """Adopt this state, which has one more prepared statement. Raises `QueryMemoryError`."""

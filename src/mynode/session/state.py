@@ -102,7 +102,7 @@ def decode_state(encoded: bytes) -> SessionState:
             case [dict() as values, dict() as prepared]:
                 settings = Settings()
                 for name, value in values.items():
-                    settings = settings.set(_text(name), (_text(value),), local=False, position=0)
+                    settings = settings.set(_text(name), _text(value), position=0)
                 state = SessionState(settings)
                 for name, text in prepared.items():
                     state = state.with_prepared(_text(name), _text(text))

@@ -6,25 +6,40 @@ from dataclasses import replace
 from typing import assert_never
 
 from mynode.base.errors import InvariantViolation
-from mynode.base.sql_errors import ActiveTransactionError, FeatureNotSupportedError
+from mynode.base.sql_errors import (
+    ActiveTransactionError,
+    FeatureNotSupportedError,
+    NoActiveTransactionError,
+)
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import find_database
-from mynode.session.api import ColumnInfo, Completion, Row, StatementRequest
+from mynode.session.api import ColumnInfo, Completion, Notice, Row, StatementRequest
 from mynode.session.autocommit import Autocommit
 from mynode.session.effects import OpenFreshView
 from mynode.session.runner import Runner
-from mynode.session.settings import AUTHORIZATION, DATABASE, ROLE, SEARCH_PATH, TRACE, Settings, shown, shows_system
+from mynode.session.settings import (
+    AUTHORIZATION,
+    DATABASE,
+    ISOLATION,
+    ISOLATION_LEVELS,
+    READ_ONLY,
+    ROLE,
+    TRACE,
+    read_value,
+    shown,
+    shows_system,
+    text_of,
+)
 from mynode.session.state import SessionState
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.system_settings import system_settings
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import collect
 from mynode.session.transaction_block import command_of
-from mynode.sql.binding.privileges import current_role, require_operator
+from mynode.sql.binding.privileges import require_operator
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import quoted
 
 
 class StateControl:
@@ -58,22 +73,14 @@ class StateControl:
                 self._standing.state = self._standing.state.without_prepared(name)
                 tag = "DEALLOCATE ALL" if name is None else "DEALLOCATE"
                 yield self._runner.done(request, WriteResult(Completion(tag, -1)), request.floor)
-            case ast.SetVariable():
-                if control.name == DATABASE:
-                    yield from self._check_database(control)
-                settings = self._changed(control, at_start=request.at_start)
-                if control.name in (ROLE, AUTHORIZATION) and control.values is not None:
-                    catalog = self._engine.catalog((yield from self._runner.source()))
-                    current_role(catalog, self._standing.identity_with(settings))
-                self._standing.use(settings)
-                yield self._runner.done(
-                    request, WriteResult(Completion("RESET" if control.values is None else "SET", -1)), request.floor
-                )
+            case ast.SetVariable() | ast.SetTransaction():
+                yield self._runner.done(request, WriteResult((yield from self._set(request, control))), request.floor)
             case ast.AlterSystem() | ast.CreateDatabase() | ast.DropDatabase():
                 if self._standing.block is not None:
                     raise ActiveTransactionError(f"{command_of(parsed)} cannot run inside a transaction block")
                 if isinstance(control, ast.AlterSystem):
                     require_operator(self._engine.catalog((yield from self._runner.source())), "change settings")
+                    self._standing.needs_defaults |= control.name == ISOLATION_LEVELS
                 yield from self._autocommit.write(request, parsed)
             case ast.Show():
                 columns, rows = yield from self._shown(control)
@@ -102,10 +109,8 @@ class StateControl:
     def _shown(self, show: ast.Show) -> Steps[tuple[tuple[ColumnInfo, ...], list[Row]]]:
         if show.name == TRACE:
             return TRACE_COLUMNS, (yield from collect(self._standing.trace))
-        is_read_only = self._standing.block is not None and self._standing.block.is_read_only
         system = system_settings((yield from self._runner.source())) if shows_system(show) else {}
-        system[AUTHORIZATION] = self._standing.identity.user
-        return shown(show, self._standing.state.settings, system, is_read_only=is_read_only)
+        return shown(show, self._standing.state.settings, system | self._standing.computed_settings())
 
     def _discard_all(self) -> None:
         """Reset everything but the database."""
@@ -114,31 +119,58 @@ class StateControl:
         self._standing.cursors.close_all()
         self._standing.state = SessionState(self._standing.state.settings.reset(kept=(DATABASE,)))
 
-    def _check_database(self, control: ast.SetVariable) -> Steps[None]:
-        """Check that SET can change the database to this one.
+    def _set(self, request: StatementRequest, control: ast.SetVariable | ast.SetTransaction) -> Steps[Completion]:
+        standing = self._standing
+        if isinstance(control, ast.SetTransaction):
+            if not control.for_session and standing.block is None:
+                return _in_vain(request, "SET TRANSACTION")
+            prefix = "default_" if control.for_session else ""
+            if control.isolation is not None:
+                standing.set(prefix + ISOLATION, control.isolation, local=False, catalog=None)
+            if control.is_read_only is not None:
+                standing.set(prefix + READ_ONLY, str(control.is_read_only), local=False, catalog=None)
+            return Completion("SET", -1)
+        name, values = control.name, control.values
+        if name is None:
+            standing.use(standing.state.settings.reset())
+            return Completion("RESET", -1)
+        text = values[0] if request.at_start and values else text_of(name, values)
+        if control.local and standing.block is None:
+            read_value(name, text, control.position)
+            return _in_vain(request, "SET LOCAL")
+        if name == DATABASE:
+            yield from self._enter_database(text)
+        else:
+            catalog = (yield from self._catalog()) if name in (ROLE, AUTHORIZATION) and values is not None else None
+            standing.set(name, text, local=control.local, catalog=catalog, position=control.position)
+        if request.at_start:
+            standing.use(replace(standing.state.settings, initial=standing.state.settings.session))
+        return Completion("RESET" if values is None else "SET", -1)
 
-        Raises `InvalidCatalogNameError` if it does not exist, and `ActiveTransactionError` inside a transaction.
-        """
-        if self._standing.block is not None:
+    def _catalog(self) -> Steps[Catalog]:
+        """The current catalog. A transaction that has run no query yet stays free to choose its modes."""
+        block = self._standing.block
+        if block is None or block.transaction is None:
+            return self._engine.catalog((yield from open_view(OpenFreshView())))
+        return self._engine.catalog((yield from self._runner.source()))
+
+    def _enter_database(self, name: str | None) -> Steps[None]:
+        """Raises `InvalidCatalogNameError` if it does not exist, and `ActiveTransactionError` inside a transaction."""
+        standing = self._standing
+        if standing.block is not None:
             raise ActiveTransactionError(f"{DATABASE} cannot be changed inside a transaction block")
         view = yield from open_view(OpenFreshView())
-        find_database(Transaction(view), ", ".join(control.values or (FIRST_NAME,)))
+        find_database(Transaction(view), FIRST_NAME if name is None else name)
+        standing.use(standing.state.settings.set(DATABASE, name))
+        standing.take_defaults(view, self._engine.catalog(view))
 
-    def _changed(self, control: ast.SetVariable, *, at_start: bool) -> Settings:
-        """The session's settings after this SET or RESET."""
-        if control.local:
-            block = self._standing.block_for("SET LOCAL")
-            if control.name == "transaction_read_only" and control.values == ("on",):
-                block.is_read_only = True
-                return self._standing.state.settings
-        settings, values = self._standing.state.settings, control.values
-        if control.name is None:
-            return settings.reset()
-        if at_start:
-            settings = settings.set(control.name, values, local=False, position=None)
-            return replace(settings, initial=settings.session)
-        if control.name == SEARCH_PATH and values is not None:
-            values = tuple(map(quoted, values))
-        if control.name == AUTHORIZATION:
-            settings = settings.set(ROLE, None, local=control.local, position=None)
-        return settings.set(control.name, values, local=control.local, position=control.position)
+
+def _in_vain(request: StatementRequest, command: str) -> Completion:
+    """The reply to a SET that needs a transaction and has none: a warning, as from PostgreSQL.
+
+    MyNode's own clients get an error, as they do for COMMIT: their transaction may have been lost with a node.
+    """
+    error = NoActiveTransactionError(f"{command} can only be used in transaction blocks")
+    if request.transaction is not None:
+        raise error
+    return Completion("SET", -1, notices=(Notice(error.message, error.sqlstate, "WARNING"),))

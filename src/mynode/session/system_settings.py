@@ -1,41 +1,100 @@
-"""The settings of the whole cluster, which ALTER SYSTEM changes and SHOW reads.
+"""ALTER SYSTEM, and the stored defaults with which a session begins.
 
-There is one: `history_retention`. It is part of the replicated state (`mvcc.retention`), so all nodes have the same
-value after the same entry. ALTER SYSTEM has an outcome in the outcome table, like every other write. So a retry is
-never applied twice.
+Most of what ALTER SYSTEM sets are defaults for sessions, like those of ALTER ROLE and ALTER DATABASE
+(`relation.defaults`). `history_retention` differs: the state machine itself uses it (`mvcc.retention`), so it has a
+command of its own in the log.
 """
 
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Final
 
 from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_RETENTION_ENTRIES, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
-from mynode.base.sql_errors import CannotChangeSettingError, InvalidParameterValueError
+from mynode.base.sql_errors import CannotChangeSettingError, InvalidParameterValueError, SqlError
 from mynode.machine.commands import RetainCommand
 from mynode.machine.outcomes import Committed, Conflicted, Refused
 from mynode.mvcc.retention import retention_of
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog, mark_changed
+from mynode.relation.defaults import SYSTEM, began_with_levels, change_default, defaults_for
+from mynode.relation.roles import Identity, id_of, identity
 from mynode.session.api import Completion
-from mynode.session.settings import HISTORY_RETENTION, find_setting
+from mynode.session.settings import (
+    AUTHORIZATION,
+    DATABASE,
+    DEFAULT_ISOLATION,
+    HISTORY_RETENTION,
+    ISOLATION,
+    ISOLATION_LEVELS,
+    NO_ROLE,
+    READ_ONLY,
+    ROLE,
+    read_boolean,
+    read_value,
+    text_of,
+)
 from mynode.session.steps import Steps, Write, WriteResult, encode_result, propose_command
+from mynode.sql.binding.privileges import current_role, database_named
 from mynode.sql.syntax import ast
 
-_DONE: Final = encode_result(WriteResult(Completion("ALTER SYSTEM", -1)))
+_DONE: Final = WriteResult(Completion("ALTER SYSTEM", -1))
 _NUMBER: Final = re.compile(r"\s*[+-]?[0-9]{1,18}\s*")
 
 
-def alter_system(session: SessionId, write: Write, change: ast.AlterSystem) -> Steps[Committed | Refused]:
-    """Propose the change. It depends on nothing that was read, so it cannot have a conflict.
+def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database: str) -> dict[str, str]:
+    """The stored defaults for a user in a database, as SHOW returns them.
 
-    Raises:
-        UndefinedSettingError, CannotChangeSettingError: ALTER SYSTEM cannot change this setting.
-        InvalidParameterValueError: the setting does not accept the value.
+    A default that cannot apply is left out, as in PostgreSQL, so that it locks nobody out: a role that the user may not
+    assume, or a value that only a newer node knows. A database that was dropped has no defaults.
+    """
+    stored: dict[str, str] = {}
+    with suppress(SqlError):
+        stored = defaults_for(catalog.defaults, id_of(catalog.roles, login.login), database_named(catalog, database).id)
+    levels = stored.pop(ISOLATION_LEVELS, "on" if DEFAULT_ISOLATION in stored or began_with_levels(view) else "off")
+    found = {} if levels == "on" else {ISOLATION_LEVELS: levels}
+    for name, text in stored.items():
+        with suppress(SqlError):
+            if name == ROLE and text != NO_ROLE:
+                current_role(catalog, login._replace(role=text))
+            found[name] = read_value(name, text) or ""
+    return found
+
+
+def check_default(name: str, text: str | None, catalog: Catalog) -> None:
+    """Check a value that is to be stored as a default; None for RESET. Raises the errors of SET."""
+    if name in (DATABASE, AUTHORIZATION, ISOLATION, READ_ONLY):
+        hint = f'Set "default_{name}" instead.' if name in (ISOLATION, READ_ONLY) else None
+        raise CannotChangeSettingError(f'parameter "{name}" cannot have a stored default', hint=hint)
+    read_value(name, text)
+    if name == ROLE and text is not None and text != NO_ROLE:
+        current_role(catalog, identity()._replace(role=text))
+
+
+def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Catalog) -> WriteResult:
+    """Store or remove defaults for the whole cluster. Raises the errors of `check_default`."""
+    name, text = change.name, None
+    if name is not None:
+        text = text_of(name, change.values)
+        if name != ISOLATION_LEVELS:
+            check_default(name, text, catalog)
+        elif text is not None:
+            text = read_boolean(name, text)
+    change_default(transaction, SYSTEM, name, text)
+    mark_changed(transaction)
+    return _DONE
+
+
+def alter_retention(session: SessionId, write: Write, change: ast.AlterSystem) -> Steps[Committed | Refused]:
+    """Propose a change of `history_retention`. It reads nothing, so it cannot conflict.
+
+    Raises `InvalidParameterValueError`.
     """
     entries = _retention_entries(change)
-    command = RetainCommand(session, write.request.sequence, write.floor, entries, _DONE)
+    command = RetainCommand(session, write.request.sequence, write.floor, entries, encode_result(_DONE))
     outcome = yield from propose_command(command)
     if isinstance(outcome, Conflicted):
         raise AssertionError(f"{command} reads nothing, so it cannot conflict")
@@ -43,14 +102,7 @@ def alter_system(session: SessionId, write: Write, change: ast.AlterSystem) -> S
 
 
 def _retention_entries(change: ast.AlterSystem) -> int:
-    name = change.name
-    find_setting(name, change.position)
-    if name != HISTORY_RETENTION:
-        raise CannotChangeSettingError(
-            f'parameter "{name}" cannot be changed by ALTER SYSTEM',
-            position=change.position,
-            hint=f"ALTER SYSTEM can change only {HISTORY_RETENTION}.",
-        )
+    name = HISTORY_RETENTION
     if change.values is None:
         return RETENTION_ENTRIES
     text = ", ".join(change.values)
@@ -67,6 +119,6 @@ def _retention_entries(change: ast.AlterSystem) -> int:
 
 
 def system_settings(source: ReadView | Transaction) -> dict[str, str]:
-    """The values of these settings in a view."""
+    """The settings that the state machine keeps, as of a view."""
     view = source if isinstance(source, ReadView) else source.view
     return {HISTORY_RETENTION: str(retention_of(view.tree).entries)}

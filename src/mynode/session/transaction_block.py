@@ -8,6 +8,7 @@ from mynode.base.errors import InvariantViolation, MyNodeError, SnapshotTooOldEr
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_SAVEPOINTS
 from mynode.base.sql_errors import (
+    ActiveTransactionError,
     InFailedTransactionError,
     InvalidSavepointError,
     ProgramLimitExceededError,
@@ -18,7 +19,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
 from mynode.session.api import TransactionStatus
-from mynode.session.settings import Settings
+from mynode.session.settings import LEVELS, Settings
 from mynode.sql.engine import Deferral, ParsedStatement
 from mynode.sql.syntax import ast
 
@@ -30,6 +31,7 @@ class TransactionBlock:
         number: the sequence number of its BEGIN. The client names the transaction by it.
         is_read_only: whether it began as READ ONLY. Then it cannot write, and records no reads, because nothing is
             validated at COMMIT.
+        isolation: the level that it asked for, one of `settings.LEVELS`.
         now: when it began. This is `now()` in all its statements.
         settings: the session's settings from before BEGIN, to which a rollback returns.
         transaction: what it has read and written. None before its first statement, and after it timed out.
@@ -42,12 +44,13 @@ class TransactionBlock:
 
     __slots__ = (
         *("_end", "_has_failed", "_savepoints", "holds_view"),
-        *("deferral", "is_read_only", "now", "number", "settings", "transaction"),
+        *("deferral", "is_read_only", "isolation", "now", "number", "settings", "transaction"),
     )
 
     def __init__(self, number: int, *, is_read_only: bool, now: datetime, settings: Settings) -> None:
         self.number = number
         self.is_read_only = is_read_only
+        self.isolation = settings.isolation
         self.now = now
         self.settings = settings
         self.transaction: Transaction | None = None
@@ -77,6 +80,22 @@ class TransactionBlock:
     def can_time_out(self) -> bool:
         """Whether the transaction has not timed out yet."""
         return self._end is None
+
+    def set_modes(self, isolation: str | None, is_read_only: bool | None) -> None:
+        """Change the modes that are not None. Raises `ActiveTransactionError` if it is too late for that.
+
+        After the first query, a transaction that asks for a weaker level keeps its own. PostgreSQL's programs may do
+        this to no effect, because READ COMMITTED is its default.
+        """
+        has_begun = self.transaction is not None
+        if isolation is not None and not has_begun:
+            self.isolation = isolation
+        elif isolation is not None and LEVELS.index(isolation) < LEVELS.index(self.isolation):
+            raise ActiveTransactionError("SET TRANSACTION ISOLATION LEVEL must be called before any query")
+        if is_read_only is not None:
+            if has_begun and self.is_read_only and not is_read_only:
+                raise ActiveTransactionError("transaction read-write mode must be set before any query")
+            self.is_read_only = is_read_only
 
     def open(self, transaction: Transaction) -> Transaction:
         """Use this transaction, which has a view, for the first statement and all later ones."""

@@ -16,8 +16,8 @@ from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 
 
 def test_it_reads_back() -> None:
-    settings = Settings().set("statement_timeout", ("5s",), local=False, position=1)
-    settings = settings.set("application_name", ("mine",), local=True, position=1)
+    settings = Settings().set("statement_timeout", "5s", local=False, position=1)
+    settings = settings.set("application_name", "mine", local=True, position=1)
     state = SessionState(settings).with_prepared("p", "PREPARE p AS SELECT 1")
     decoded = decode_state(state.encoded())
     assert decoded == SessionState(settings.without_local(), {"p": "PREPARE p AS SELECT 1"})
@@ -60,11 +60,11 @@ def test_it_is_bounded() -> None:
         state.with_prepared("b", "x" * 100)
     settings = Settings()
     with pytest.raises(ProgramLimitExceededError):
-        settings.set("a.b", ("x" * (MAX_SETTING_BYTES + 1),), local=False, position=1)
+        settings.set("a.b", "x" * (MAX_SETTING_BYTES + 1), local=False, position=1)
     for number in range(MAX_SESSION_SETTINGS):
-        settings = settings.set(f"a.b{number}", ("x",), local=False, position=1)
+        settings = settings.set(f"a.b{number}", "x", local=False, position=1)
     with pytest.raises(ProgramLimitExceededError):
-        settings.set("a.c", ("x",), local=True, position=1)
+        settings.set("a.c", "x", local=True, position=1)
 
 
 def test_what_all_sessions_of_a_node_prepare_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:

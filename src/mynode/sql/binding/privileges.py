@@ -12,8 +12,9 @@ from collections import abc
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, TypeAlias
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError, UndefinedObjectError
-from mynode.relation.catalog import Catalog
+from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError, SqlError, UndefinedObjectError
+from mynode.relation.catalog import FIRST_NAME, Catalog
+from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
@@ -143,6 +144,14 @@ def find_role(catalog: Catalog, name: str, position: int | None = None) -> Role:
     if role is None:
         raise UndefinedObjectError(f'role "{name}" does not exist', position=position)
     return role
+
+
+def database_named(catalog: Catalog, name: str, position: int | None = None) -> Database:
+    """The database with this name. Raises `InvalidCatalogNameError`."""
+    found = catalog.databases.get(FIRST_NAME if name in ALSO_FIRST else name)
+    if found is None:
+        raise InvalidCatalogNameError(f'database "{name}" does not exist', position=position)
+    return found
 
 
 def role_named(catalog: Catalog, name: ast.Identifier) -> Role:

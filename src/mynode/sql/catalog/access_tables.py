@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
+from mynode.relation.defaults import EVERY_DATABASE, SYSTEM, Scope
 from mynode.relation.roles import (
     EVERYBODY,
     OF_DATABASES,
@@ -21,7 +22,7 @@ from mynode.relation.roles import (
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.privileges import Object
 from mynode.sql.catalog.filling import Filling
-from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID, CatalogObjects
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import Row, Value
 
@@ -62,6 +63,7 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
         yield (
             *(role.name, role.is_superuser, role.inherits, role.creates_roles, role.creates_databases, role.can_login),
             *(role.is_superuser, -1, role.is_superuser, until, role.id),
+            _config(objects, Scope(role.id, EVERY_DATABASE)),
         )
 
 
@@ -69,7 +71,23 @@ def _users(objects: CatalogObjects) -> Iterator[Row]:
     for role in _roles(objects):
         if role.can_login:
             can_all = role.is_superuser
-            yield role.name, role.id, role.creates_databases, can_all, can_all, can_all, _HIDDEN
+            config = _config(objects, Scope(role.id, EVERY_DATABASE))
+            yield role.name, role.id, role.creates_databases, can_all, can_all, can_all, _HIDDEN, config
+
+
+def _config(objects: CatalogObjects, scope: Scope) -> Value:
+    return tuple(f"{name}={text}" for name, text in objects.catalog.defaults.get(scope, {}).items()) or None
+
+
+def _stored_defaults(objects: CatalogObjects) -> Iterator[Row]:
+    for scope in sorted(objects.catalog.defaults.keys() - {SYSTEM}):
+        database = 0 if scope.database == EVERY_DATABASE else FIRST_DATABASE_OID + scope.database
+        yield database, scope.role, _config(objects, scope)
+
+
+def _system_defaults(objects: CatalogObjects) -> Iterator[Row]:
+    for number, (name, text) in enumerate(objects.catalog.defaults.get(SYSTEM, {}).items(), 1):
+        yield number, name, text, True
 
 
 def _groups(objects: CatalogObjects) -> Iterator[Row]:
@@ -119,10 +137,15 @@ _GRANTS: Final = Filling(
 )
 
 ACCESS_TABLES: Final[Mapping[str, Filling]] = {
-    **dict.fromkeys(
-        ("pg_catalog.pg_roles", "pg_catalog.pg_authid"), Filling(f"rolname {_ROLE} rolvaliduntil oid", _role_rows)
+    "pg_catalog.pg_roles": Filling(f"rolname {_ROLE} rolvaliduntil oid rolconfig", _role_rows),
+    "pg_catalog.pg_authid": Filling(
+        f"rolname {_ROLE} rolvaliduntil oid", lambda objects: (row[:-1] for row in _role_rows(objects))
     ),
-    "pg_catalog.pg_user": Filling("usename usesysid usecreatedb usesuper userepl usebypassrls passwd", _users),
+    "pg_catalog.pg_user": Filling(
+        "usename usesysid usecreatedb usesuper userepl usebypassrls passwd useconfig", _users
+    ),
+    "pg_catalog.pg_db_role_setting": Filling("setdatabase setrole setconfig", _stored_defaults),
+    "pg_catalog.pg_file_settings": Filling("seqno name setting applied", _system_defaults),
     "pg_catalog.pg_group": Filling("groname grosysid grolist", _groups),
     "pg_catalog.pg_auth_members": Filling("roleid member grantor admin_option", _members),
     "pg_catalog.pg_default_acl": Filling("oid defaclrole defaclnamespace defaclobjtype defaclacl", _defaults),

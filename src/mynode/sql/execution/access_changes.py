@@ -11,13 +11,11 @@ from mynode.base.sql_errors import (
     DependentObjectsError,
     FeatureNotSupportedError,
     InsufficientPrivilegeError,
-    InvalidCatalogNameError,
     InvalidGrantError,
     InvalidSchemaNameError,
     UndefinedTableError,
 )
-from mynode.relation.catalog import FIRST_NAME, mark_access_changed, put_object, put_role
-from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.catalog import mark_access_changed, put_object, put_role
 from mynode.relation.roles import (
     CREATE,
     EVERYBODY,
@@ -33,12 +31,13 @@ from mynode.relation.roles import (
     with_grant,
     without_grant,
 )
-from mynode.relation.schema import Database, Schema, Sequence, Table, View
+from mynode.relation.schema import Schema, Sequence, Table, View
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import (
     Object,
     access_of,
     current_role,
+    database_named,
     denied,
     has_privilege,
     is_member,
@@ -228,18 +227,12 @@ class _AccessChange:
                 case "SCHEMA":
                     yield self._schema(name.name, name.position)
                 case "DATABASE":
-                    yield self._database(name)
+                    yield database_named(self._catalog, name.name, name.position)
 
     def _schema(self, name: str, position: int) -> Schema:
         found = self._catalog.schemas.get(name)
         if found is None:
             raise InvalidSchemaNameError(f'schema "{name}" does not exist', position=position)
-        return found
-
-    def _database(self, name: ast.TableName) -> Database:
-        found = self._catalog.databases.get(FIRST_NAME if name.name in ALSO_FIRST else name.name)
-        if found is None:
-            raise InvalidCatalogNameError(f'database "{name.name}" does not exist', position=name.position)
         return found
 
     def _put(self, on: Object) -> None:

@@ -1,4 +1,4 @@
-"""Executes CREATE, ALTER and DROP ROLE, and GRANT and REVOKE of roles.
+"""Executes CREATE, ALTER and DROP ROLE, GRANT and REVOKE of roles, and SET in ALTER ROLE and ALTER DATABASE.
 
 Like those in `access_changes`, these statements are rare and small, so they have no plans. Each works on the catalog
 that its transaction sees.
@@ -24,10 +24,20 @@ from mynode.base.sql_errors import (
     ObjectInUseError,
     ReservedNameError,
 )
-from mynode.relation.catalog import Catalog, drop_role, new_role_id, put_role
-from mynode.relation.roles import ALWAYS, SUPERUSER_ID, Membership, Role, identity, reached
-from mynode.sql.binding.privileges import KINDS, current_role, objects_in, role_named
+from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_id, put_role
+from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
+from mynode.relation.roles import ALWAYS, EVERYBODY, OWNERSHIP, SUPERUSER_ID, Membership, Role, identity, reached
+from mynode.sql.binding.privileges import (
+    KINDS,
+    current_role,
+    database_named,
+    denied,
+    has_privilege,
+    objects_in,
+    role_named,
+)
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.system import settings_of
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
@@ -45,6 +55,8 @@ def change_role(context: ExecutionContext, statement: ast.RoleChange) -> Complet
             return change.create(statement)
         case ast.AlterRole():
             return change.alter(statement)
+        case ast.AlterDefaults():
+            return change.alter_defaults(statement)
         case ast.DropRole():
             return change.drop(statement)
         case ast.GrantRole():
@@ -102,6 +114,28 @@ class _RoleChange:
         self._put(replace(role, name=statement.new_name.name))
         return Completion("ALTER ROLE", -1)
 
+    def alter_defaults(self, statement: ast.AlterDefaults) -> Completion:
+        role = None if statement.role is None else self._named(statement.role)
+        named = statement.database
+        database = None if named is None else database_named(self.catalog, named.name, named.position)
+        if role is not None:
+            if role.id != self.me.id:
+                self._check_administers(role, f'permission denied to alter role "{role.name}"')
+        elif database is not None:
+            if not has_privilege(self.catalog, self.me, database, OWNERSHIP):
+                raise denied(database, OWNERSHIP)
+        elif not self.me.is_superuser:
+            raise InsufficientPrivilegeError("must be superuser to alter settings globally")
+        name, text = statement.name, None
+        if name is not None:
+            settings = settings_of(self._context)
+            text = settings.get(name) if statement.from_current else settings.text_of(name, statement.values)
+            settings.check_default(name, text, self.catalog)
+        scope = Scope(EVERYBODY if role is None else role.id, EVERY_DATABASE if database is None else database.id)
+        change_default(self._transaction, scope, name, text)
+        mark_changed(self._transaction)
+        return Completion(f"ALTER {statement.kind}", -1)
+
     def drop(self, statement: ast.DropRole) -> Completion:
         notices, dropped = [], []
         for name in statement.names:
@@ -117,6 +151,7 @@ class _RoleChange:
         for role in dropped:
             self._check_unused(role)
             drop_role(self._transaction, role.name)
+            drop_defaults(self._transaction, role=role.id)
             del self.roles[role.name]
         ids = {role.id for role in dropped}
         for member in list(self.roles.values()):

@@ -9,9 +9,9 @@ from random import Random
 from typing import Any, Final, Protocol
 
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
-from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
+from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, UndefinedSettingError
 from mynode.base.versions import SERVER_VERSION
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.roles import OPERATOR, identity
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
@@ -27,8 +27,17 @@ class SessionSettings(Protocol):
     def get(self, name: str) -> str:
         """The value of a setting. Raises `UndefinedSettingError`."""
 
-    def set(self, name: str, text: str, *, local: bool) -> str:
+    def set(self, name: str, text: str | None, *, local: bool, catalog: Catalog) -> str:
         """Set a setting, `local` for the rest of the transaction. Returns the new value. Raises the errors of SET."""
+
+    def text_of(self, name: str, values: tuple[str, ...] | None) -> str | None:
+        """The values of a SET as one text; None for DEFAULT."""
+
+    def check_default(self, name: str, text: str | None, catalog: Catalog) -> None:
+        """Raises an `SqlError` unless a role or a database can have this default."""
+
+    def reload(self) -> None:
+        """Read the stored defaults again before the next statement outside a transaction."""
 
     def listed(self) -> Sequence[tuple[str, str, str, bool]]:
         """All settings: name, value, description, and whether each can be set."""
@@ -47,6 +56,8 @@ class _Context(CatalogContext, Protocol):
     clock: Callable[[], datetime] | None
     kept: dict[object, Any]
     passed_over: frozenset[bytes]
+
+    def catalog(self) -> Catalog: ...
 
 
 def _random(context: _Context) -> float:
@@ -80,7 +91,8 @@ def _statement_time(context: _Context) -> datetime:
     return moment
 
 
-def _settings(context: _Context) -> SessionSettings:
+def settings_of(context: _Context) -> SessionSettings:
+    """The settings of the statement's session. Raises `FeatureNotSupportedError` if it runs without one."""
     if context.settings is None:
         raise FeatureNotSupportedError("settings are available only in a session")
     return context.settings
@@ -96,7 +108,7 @@ def _database(context: _Context) -> str:
 
 
 def _current_setting(context: _Context, name: str) -> str:
-    return _settings(context).get(_known_length(name))
+    return settings_of(context).get(_known_length(name))
 
 
 def _setting_if_known(context: _Context, name: str, missing_ok: bool) -> str | None:
@@ -109,11 +121,18 @@ def _setting_if_known(context: _Context, name: str, missing_ok: bool) -> str | N
 
 
 def _set_config(context: _Context, name: str, text: str, is_local: bool) -> str:
-    return _settings(context).set(_known_length(name), text, local=is_local)
+    return settings_of(context).set(_known_length(name), text, local=is_local, catalog=context.catalog())
+
+
+def _reload(context: _Context) -> bool:
+    if not is_operator(context):
+        raise InsufficientPrivilegeError("permission denied for function pg_reload_conf")
+    settings_of(context).reload()
+    return True
 
 
 def _cancel(context: _Context, number: int) -> bool:
-    return _settings(context).cancel(number, is_operator=is_operator(context))
+    return settings_of(context).cancel(number, is_operator=is_operator(context))
 
 
 def is_operator(context: CatalogContext) -> bool:
@@ -144,9 +163,10 @@ SYSTEM: Final = (
         takes_context=True,
         volatile=True,
     ),
-    Function("pg_backend_pid", (), INTEGER, lambda context: _settings(context).number, takes_context=True),
+    Function("pg_backend_pid", (), INTEGER, lambda context: settings_of(context).number, takes_context=True),
     Function("pg_cancel_backend", (INTEGER,), BOOLEAN, _cancel, takes_context=True, volatile=True),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, takes_context=True, volatile=True),
+    Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
     Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),
     *(

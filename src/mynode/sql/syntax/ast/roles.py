@@ -40,6 +40,25 @@ class AlterRole:
     position: int = field(compare=False)
 
 
+class AlterDefaults(Located):
+    """`ALTER DATABASE name` or `ALTER ROLE {name | ALL} [IN DATABASE name]`, followed by SET or RESET.
+
+    Attributes:
+        kind: DATABASE or ROLE.
+        role, database: None for all.
+        name, values: as in `SetVariable`.
+        from_current: whether the value is that of the session.
+    """
+
+    kind: str
+    role: Identifier | None
+    database: Identifier | None
+    name: str | None
+    values: tuple[str, ...] | None
+    from_current: bool
+    position: int
+
+
 class DropRole(Located):
     """`DROP {ROLE | USER} [IF EXISTS] name, ...`."""
 
@@ -116,6 +135,6 @@ class ChangeOwned(Located):
     position: int
 
 
-RoleChange: TypeAlias = CreateRole | AlterRole | DropRole | GrantRole
+RoleChange: TypeAlias = CreateRole | AlterRole | AlterDefaults | DropRole | GrantRole
 AccessChange: TypeAlias = RoleChange | Grant | DefaultPrivileges | ChangeOwner | ChangeOwned
 """Statements that change who may do what."""

@@ -18,10 +18,15 @@ from mynode.sql.syntax.ast.schema import SchemaChange
 
 
 class Begin(Located):
-    """`BEGIN [modes]` or `START TRANSACTION [modes]`. Only the mode READ ONLY has an effect."""
+    """`BEGIN [modes]` or `START TRANSACTION [modes]`. A mode that is not given is None.
 
-    is_read_only: bool
+    Attributes:
+        isolation: the level in lower case, such as `read committed`.
+    """
+
+    is_read_only: bool | None
     position: int
+    isolation: str | None = None
 
 
 class Commit(Located):
@@ -134,10 +139,19 @@ class SetVariable(Located):
     position: int
 
 
-class AlterSystem(Located):
-    """`ALTER SYSTEM SET name {TO | =} values`, or `ALTER SYSTEM RESET name`: a `SetVariable` for the whole cluster."""
+class SetTransaction(Located):
+    """`SET TRANSACTION modes`, or `SET SESSION CHARACTERISTICS AS TRANSACTION modes`. The modes are as in `Begin`."""
 
-    name: str
+    is_read_only: bool | None
+    isolation: str | None
+    for_session: bool
+    position: int
+
+
+class AlterSystem(Located):
+    """`ALTER SYSTEM SET name {TO | =} values`, or `ALTER SYSTEM RESET name | ALL`; see `SetVariable`."""
+
+    name: str | None
     values: tuple[str, ...] | None
     position: int
 
@@ -200,7 +214,17 @@ class DropDatabase(Located):
 DatabaseControl: TypeAlias = CreateDatabase | DropDatabase
 CursorControl: TypeAlias = DeclareCursor | Fetch | CloseCursor
 StateControl: TypeAlias = (
-    Prepare | Execute | Deallocate | SetVariable | Show | AlterSystem | Copy | DatabaseControl | Discard | Unlisten
+    Prepare
+    | Execute
+    | Deallocate
+    | SetVariable
+    | SetTransaction
+    | Show
+    | AlterSystem
+    | Copy
+    | DatabaseControl
+    | Discard
+    | Unlisten
 )
 SessionControl: TypeAlias = StateControl | CursorControl | ExplainTrace
 """Statements that the session executes itself, without a plan."""

@@ -27,7 +27,7 @@ from mynode.sql.syntax.parser.roles import (
 )
 from mynode.sql.syntax.parser.schemas import parse_alter_schema
 from mynode.sql.syntax.parser.sequences import parse_alter_sequence, parse_identity_options, parse_sequence_options
-from mynode.sql.syntax.parser.settings import parse_alter_system
+from mynode.sql.syntax.parser.settings import parse_alter_system, parse_defaults
 from mynode.sql.syntax.parser.tables import (
     CONSTRAINT_STARTS,
     parse_column_definition,
@@ -90,11 +90,13 @@ def parse_alter(
     return ast.AlterTable(table, if_exists, tuple(alterations), position)
 
 
-def _parse_alter_other(cursor: Cursor, position: int) -> ast.ChangeOwner | ast.Maintain:
-    """`kind name OWNER TO role` after ALTER."""
+def _parse_alter_other(cursor: Cursor, position: int) -> ast.ChangeOwner | ast.AlterDefaults | ast.Maintain:
+    """`kind name OWNER TO role`, or `DATABASE name {SET | RESET} ...`, after ALTER."""
     kind = cursor.advance().value.upper()
     cursor.accept_words("IF", "EXISTS")
     name = parse_table(cursor)
+    if kind == "DATABASE" and cursor.symbol in ("SET", "RESET") and name.schema is None:
+        return parse_defaults(cursor, kind, None, ast.Identifier(name.name, name.position), position)
     if cursor.token.value == "attach":
         raise cursor.unsupported(*REFUSED["PARTITION"])
     if not at_owner(cursor):

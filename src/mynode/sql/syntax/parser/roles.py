@@ -8,6 +8,7 @@ from typing import Final
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_cascade, parse_table
+from mynode.sql.syntax.parser.settings import parse_defaults
 from mynode.sql.syntax.tokens import INTEGER, STRING
 
 ROLE_WORDS: Final = frozenset({"role", "user", "group"})
@@ -58,14 +59,18 @@ def parse_create_role(cursor: Cursor, position: int) -> ast.CreateRole:
     )
 
 
-def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole:
-    """`{ROLE | USER} name {[WITH] options | RENAME TO new_name}` after ALTER."""
+def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.AlterDefaults:
+    """`{ROLE | USER} name {[WITH] options | RENAME TO new_name | [IN DATABASE name] {SET | RESET} ...}` after ALTER."""
     cursor.advance()
-    name = parse_role(cursor)
+    name = None if cursor.accept("ALL") else parse_role(cursor)
+    database = None
+    if cursor.accept_words("IN", "DATABASE"):
+        token = cursor.name("a database name")
+        database = ast.Identifier(token.value, token.position)
+    if name is None or database is not None or cursor.symbol in ("SET", "RESET"):
+        return parse_defaults(cursor, "ROLE", name, database, position)
     if cursor.accept_words("RENAME", "TO"):
         return ast.AlterRole(name, (), parse_role(cursor), position)
-    if cursor.symbol in ("SET", "RESET"):
-        raise cursor.unsupported("SET in ALTER ROLE is")
     options = _parse_options(cursor, {})
     if not options:
         raise cursor.error("RENAME", "PASSWORD")

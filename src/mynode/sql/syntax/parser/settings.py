@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_table
@@ -13,7 +12,7 @@ from mynode.sql.syntax.tokens import DECIMAL, IDENTIFIER, INTEGER, STRING
 _NUMBERS: Final = frozenset({INTEGER, DECIMAL})
 
 
-def parse_set(cursor: Cursor) -> ast.SetVariable | ast.SetConstraints:
+def parse_set(cursor: Cursor) -> ast.SetVariable | ast.SetTransaction | ast.SetConstraints:
     """`SET [SESSION | LOCAL] {name {TO | =} value, ... | {TIME ZONE | NAMES | SCHEMA} value}`, or SET CONSTRAINTS."""
     position = cursor.advance().position
     local = False
@@ -23,6 +22,10 @@ def parse_set(cursor: Cursor) -> ast.SetVariable | ast.SetConstraints:
         return _parse_set_transaction(cursor, position)
     if cursor.token.value == "constraints" and cursor.following.symbol not in ("TO", "=", "."):
         return _parse_set_constraints(cursor, position)
+    return _parse_assignment(cursor, position, local=local)
+
+
+def _parse_assignment(cursor: Cursor, position: int, *, local: bool = False) -> ast.SetVariable:
     if cursor.token.value in ("role", "authorization") and cursor.following.symbol not in ("TO", "=", "."):
         return _parse_set_role(cursor, position, local=local)
     if cursor.symbol == "TIME" and cursor.following.symbol == "ZONE":
@@ -49,19 +52,17 @@ def _parse_set_role(cursor: Cursor, position: int, *, local: bool) -> ast.SetVar
     return ast.SetVariable(name, (value,), local, position)
 
 
-def _parse_set_transaction(cursor: Cursor, position: int) -> ast.SetVariable:
+def _parse_set_transaction(cursor: Cursor, position: int) -> ast.SetTransaction:
     """`TRANSACTION modes`, or `CHARACTERISTICS AS TRANSACTION modes` after SET SESSION."""
-    local = cursor.symbol == "TRANSACTION"
-    if not local:
+    for_session = cursor.symbol != "TRANSACTION"
+    if for_session:
         cursor.advance()
         cursor.expect("AS")
-    start = cursor.expect("TRANSACTION").position
-    if parse_modes(cursor):
-        if not local:
-            raise FeatureNotSupportedError("READ ONLY can be set only for individual transactions", position=start)
-        return ast.SetVariable("transaction_read_only", ("on",), local, position)
-    name = "transaction_isolation" if local else "default_transaction_isolation"
-    return ast.SetVariable(name, ("serializable",), local, position)
+    cursor.expect("TRANSACTION")
+    if cursor.token.value == "snapshot":
+        raise cursor.unsupported("SET TRANSACTION SNAPSHOT is")
+    is_read_only, isolation = parse_modes(cursor, needs_mode=True)
+    return ast.SetTransaction(is_read_only, isolation, for_session, position)
 
 
 def _parse_set_constraints(cursor: Cursor, position: int) -> ast.SetConstraints:
@@ -78,33 +79,37 @@ def _parse_set_constraints(cursor: Cursor, position: int) -> ast.SetConstraints:
     return ast.SetConstraints(None if names is None else tuple(names), deferred, position)
 
 
-def parse_modes(cursor: Cursor) -> bool:
-    """`{READ ONLY | READ WRITE | ISOLATION LEVEL level} [,] ...`. Returns whether the transaction is READ ONLY.
+def parse_modes(cursor: Cursor, *, needs_mode: bool = False) -> tuple[bool | None, str | None]:
+    """`{READ ONLY | READ WRITE | ISOLATION LEVEL level | [NOT] DEFERRABLE} [,] ...`.
 
-    All isolation levels are accepted and mean SERIALIZABLE, which the SQL standard allows. DEFERRABLE has no effect.
+    Returns whether the transaction is READ ONLY, and its level; None for what is not given. DEFERRABLE has no effect,
+    because a transaction that only reads never conflicts.
     """
-    is_read_only = False
-    needs_mode = False
+    is_read_only = isolation = None
     while True:
         if cursor.accept("READ"):
             is_read_only = cursor.accept("ONLY")
             if not is_read_only:
                 cursor.expect("WRITE")
         elif cursor.accept_words("ISOLATION", "LEVEL"):
-            _skip_isolation_level(cursor)
+            isolation = _parse_isolation_level(cursor)
         elif not (cursor.accept("DEFERRABLE") or cursor.accept_words("NOT", "DEFERRABLE")):
             if needs_mode:
                 raise cursor.error()
-            return is_read_only
+            return is_read_only, isolation
         needs_mode = cursor.accept(",")
 
 
-def _skip_isolation_level(cursor: Cursor) -> None:
-    if cursor.accept("SERIALIZABLE") or cursor.accept_words("REPEATABLE", "READ"):
-        return
+def _parse_isolation_level(cursor: Cursor) -> str:
+    if cursor.accept("SERIALIZABLE"):
+        return "serializable"
+    if cursor.accept_words("REPEATABLE", "READ"):
+        return "repeatable read"
     cursor.expect("READ")
-    if not cursor.accept("COMMITTED"):
-        cursor.expect("UNCOMMITTED")
+    if cursor.accept("COMMITTED"):
+        return "read committed"
+    cursor.expect("UNCOMMITTED")
+    return "read uncommitted"
 
 
 def parse_reset(cursor: Cursor) -> ast.SetVariable:
@@ -117,15 +122,31 @@ def parse_reset(cursor: Cursor) -> ast.SetVariable:
 
 
 def parse_alter_system(cursor: Cursor, position: int) -> ast.AlterSystem:
-    """`SYSTEM {SET name {TO | =} value, ... | RESET name}` after ALTER."""
+    """`SYSTEM {SET name {TO | =} value, ... | RESET name | RESET ALL}` after ALTER."""
     cursor.advance()
-    if cursor.accept("RESET"):
-        return ast.AlterSystem(_parse_name(cursor), None, position)
+    if cursor.symbol == "RESET":
+        return ast.AlterSystem(parse_reset(cursor).name, None, position)
     cursor.expect("SET")
+    change = _parse_assignment(cursor, position)
+    return ast.AlterSystem(change.name, change.values, position)
+
+
+def parse_defaults(
+    cursor: Cursor, kind: str, role: ast.Identifier | None, database: ast.Identifier | None, position: int
+) -> ast.AlterDefaults:
+    """`SET name {{TO | =} value, ... | FROM CURRENT}` or `RESET name | ALL`, after a role or a database."""
+    if cursor.symbol == "RESET":
+        return ast.AlterDefaults(kind, role, database, parse_reset(cursor).name, None, False, position)
+    cursor.expect("SET")
+    if cursor.following.symbol not in ("TO", "=", ".", "FROM"):
+        change = _parse_assignment(cursor, position)
+        return ast.AlterDefaults(kind, role, database, change.name, change.values, False, position)
     name = _parse_name(cursor)
+    if cursor.accept_words("FROM", "CURRENT"):
+        return ast.AlterDefaults(kind, role, database, name, None, True, position)
     if not cursor.accept("TO"):
         cursor.expect("=")
-    return ast.AlterSystem(name, _parse_values(cursor), position)
+    return ast.AlterDefaults(kind, role, database, name, _parse_values(cursor), False, position)
 
 
 _STATEMENTS: Final = """SELECT pid AS session, usename AS "user", state, now() - query_start AS age, query

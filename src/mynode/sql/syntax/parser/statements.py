@@ -46,7 +46,8 @@ def _parse_begin(cursor: Cursor) -> ast.Begin:
         cursor.expect("TRANSACTION")
     else:
         _skip_transaction_word(cursor)
-    return ast.Begin(parse_modes(cursor), token.position)
+    is_read_only, isolation = parse_modes(cursor)
+    return ast.Begin(is_read_only, token.position, isolation)
 
 
 def _parse_commit(cursor: Cursor) -> ast.Commit:

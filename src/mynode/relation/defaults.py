@@ -1,0 +1,101 @@
+"""Stored defaults of settings, as written by ALTER SYSTEM, ALTER DATABASE and ALTER ROLE.
+
+Each scope has one catalog record: a msgpack map from the names of settings to their texts. Ordinary transactions write
+these records, so nodes that do not know them store them like any others.
+
+**The mark of a new cluster.** A cluster that ran on an older release must go on treating every isolation level as
+SERIALIZABLE. It cannot be marked during the upgrade, because no node knows when that is. So new clusters are marked
+instead: the first transaction that ever changes the catalog also writes `keys.BEGAN_WITH_LEVELS`. Older releases did
+not, and a backup has the mark if its cluster had it. A cluster with an untouched catalog counts as new.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from struct import Struct
+from typing import Final, NamedTuple, TypeAlias
+
+import msgpack
+
+from mynode.mvcc.keyspace import CATALOG, DatabaseId
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.keys import BEGAN_WITH_LEVELS, CATALOG_END, DEFAULTS, DEFAULTS_END
+from mynode.relation.roles import EVERYBODY
+
+EVERY_DATABASE: Final = -1
+_SCOPE: Final = Struct(">qq")
+
+
+class Scope(NamedTuple):
+    """The sessions to which defaults apply: those of a role or of `EVERYBODY`, in one or in `EVERY_DATABASE`."""
+
+    role: int
+    database: DatabaseId
+
+
+SYSTEM: Final = Scope(-1, EVERY_DATABASE)
+"""The scope of ALTER SYSTEM."""
+Defaults: TypeAlias = Mapping[Scope, Mapping[str, str]]
+
+
+def defaults_for(defaults: Defaults, role: int, database: DatabaseId) -> dict[str, str]:
+    """The defaults of a user in a database. As in PostgreSQL, a later one of these scopes overrides an earlier one."""
+    scopes = (
+        SYSTEM,
+        Scope(EVERYBODY, EVERY_DATABASE),
+        Scope(EVERYBODY, database),
+        Scope(role, EVERY_DATABASE),
+        Scope(role, database),
+    )
+    return {name: text for scope in scopes for name, text in defaults.get(scope, {}).items()}
+
+
+def decode_defaults(records: Mapping[bytes, bytes | None]) -> Defaults:
+    """The defaults in the records from `keys.DEFAULTS` to `keys.DEFAULTS_END`. None stands for a deleted record."""
+    return {_scope(key): msgpack.unpackb(record) for key, record in records.items() if record is not None}
+
+
+def change_default(transaction: Transaction, scope: Scope, name: str | None, text: str | None) -> None:
+    """Store a default, or remove it if `text` is None. If `name` is None too, remove all defaults of the scope.
+
+    The caller marks the catalog as changed.
+    """
+    key = DEFAULTS + _SCOPE.pack(*scope)
+    record = transaction.get(key)
+    values: dict[str, str] = {} if record is None or name is None else msgpack.unpackb(record)
+    if name is not None and text is not None:
+        values[name] = text
+    elif name is not None:
+        values.pop(name, None)
+    if values:
+        transaction.put(key, msgpack.packb(values))
+    elif record is not None:
+        transaction.delete(key)
+
+
+def drop_defaults(transaction: Transaction, *, role: int | None = None, database: DatabaseId | None = None) -> None:
+    """Remove the defaults of a role or a database that is being dropped."""
+    for key, _ in list(transaction.scan(DEFAULTS, DEFAULTS_END)):
+        scope = _scope(key)
+        if scope.role == role or scope.database == database:
+            transaction.delete(key)
+
+
+def mark_if_new(transaction: Transaction) -> None:
+    """Write the mark of a new cluster if this transaction is the first to change the catalog."""
+    if _is_untouched(transaction.view):
+        transaction.put(BEGAN_WITH_LEVELS, b"")
+
+
+def began_with_levels(view: ReadView) -> bool:
+    """Whether the cluster was created by a release that has isolation levels below SERIALIZABLE."""
+    return view.get(BEGAN_WITH_LEVELS) is not None or _is_untouched(view)
+
+
+def _is_untouched(view: ReadView) -> bool:
+    return not view.newest_exceeds(CATALOG, CATALOG_END, 0)
+
+
+def _scope(key: bytes) -> Scope:
+    return Scope(*_SCOPE.unpack(key[len(DEFAULTS) :]))
