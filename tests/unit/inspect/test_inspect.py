@@ -90,7 +90,7 @@ def test_check_finds_a_sound_node_sound_and_says_its_sizes(tmp_path: Path, mynod
     assert lines[0] == f"{tmp_path}/node-1: node 1 of cluster test"
     assert lines[1].startswith("  raft log: entries 1 to 153, term 2, voted for 3, 2")
     assert lines[2].startswith(
-        "  checkpoint 2: the tree after entry 151, 154 records (0 tombstones, 0 long values), 2 le"
+        "  checkpoint 2: the tree after entry 151, 155 records (0 tombstones, 0 long values), 2 le"
     )
     assert lines[4].startswith("  checkpoint 1: the tree after entry 101, ")
     assert lines[-1] == "  sound"

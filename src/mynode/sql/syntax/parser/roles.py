@@ -64,7 +64,9 @@ def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.Alter
     cursor.advance()
     name = None if cursor.accept("ALL") else parse_role(cursor)
     database = None
-    if cursor.accept_words("IN", "DATABASE"):
+    if cursor.symbol == "IN" and cursor.following.value == "database":
+        cursor.advance()
+        cursor.advance()
         token = cursor.name("a database name")
         database = ast.Identifier(token.value, token.position)
     if name is None or database is not None or cursor.symbol in ("SET", "RESET"):

@@ -117,15 +117,14 @@ def parse_reset(cursor: Cursor) -> ast.SetVariable:
     position = cursor.advance().position
     if cursor.accept_words("SESSION", "AUTHORIZATION"):
         return ast.SetVariable("session_authorization", None, local=False, position=position)
-    name = None if cursor.accept("ALL") else _parse_name(cursor)
-    return ast.SetVariable(name, None, local=False, position=position)
+    return ast.SetVariable(_parse_name_or_all(cursor), None, local=False, position=position)
 
 
 def parse_alter_system(cursor: Cursor, position: int) -> ast.AlterSystem:
     """`SYSTEM {SET name {TO | =} value, ... | RESET name | RESET ALL}` after ALTER."""
     cursor.advance()
-    if cursor.symbol == "RESET":
-        return ast.AlterSystem(parse_reset(cursor).name, None, position)
+    if cursor.accept("RESET"):
+        return ast.AlterSystem(_parse_name_or_all(cursor), None, position)
     cursor.expect("SET")
     change = _parse_assignment(cursor, position)
     return ast.AlterSystem(change.name, change.values, position)
@@ -135,14 +134,16 @@ def parse_defaults(
     cursor: Cursor, kind: str, role: ast.Identifier | None, database: ast.Identifier | None, position: int
 ) -> ast.AlterDefaults:
     """`SET name {{TO | =} value, ... | FROM CURRENT}` or `RESET name | ALL`, after a role or a database."""
-    if cursor.symbol == "RESET":
-        return ast.AlterDefaults(kind, role, database, parse_reset(cursor).name, None, False, position)
+    if cursor.accept("RESET"):
+        return ast.AlterDefaults(kind, role, database, _parse_name_or_all(cursor), None, False, position)
     cursor.expect("SET")
     if cursor.following.symbol not in ("TO", "=", ".", "FROM"):
         change = _parse_assignment(cursor, position)
         return ast.AlterDefaults(kind, role, database, change.name, change.values, False, position)
     name = _parse_name(cursor)
-    if cursor.accept_words("FROM", "CURRENT"):
+    if cursor.symbol == "FROM" and cursor.following.value == "current":
+        cursor.advance()
+        cursor.advance()
         return ast.AlterDefaults(kind, role, database, name, None, True, position)
     if not cursor.accept("TO"):
         cursor.expect("=")
@@ -168,7 +169,7 @@ def parse_show(cursor: Cursor) -> ast.Show | ast.ShowTables | ast.ShowColumns | 
     if word == "statements":
         cursor.advance()
         return _query(cursor, _STATEMENTS)
-    return ast.Show(None if cursor.accept("ALL") else _parse_name(cursor), position)
+    return ast.Show(_parse_name_or_all(cursor), position)
 
 
 def parse_cancel(cursor: Cursor) -> ast.Query:
@@ -180,6 +181,10 @@ def parse_cancel(cursor: Cursor) -> ast.Query:
 def _query(cursor: Cursor, text: str) -> ast.Query:
     """The query that a statement stands for."""
     return cursor.query_parser(Cursor(text, cursor.query_parser, cursor.expression_parser))
+
+
+def _parse_name_or_all(cursor: Cursor) -> str | None:
+    return None if cursor.accept("ALL") else _parse_name(cursor)
 
 
 def _parse_name(cursor: Cursor) -> str:
