@@ -4,7 +4,7 @@ BIN := .venv/bin
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench test lint unit soak metamorphic comparison clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench test lint unit soak metamorphic comparison isolation clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -48,6 +48,9 @@ metamorphic: .venv/.dev ## Check 100,000 random queries against one another; pri
 comparison: .venv/.dev ## Compare 100,000 random statements each with sqlite3 and, if installed, PostgreSQL 15
 	@$(BIN)/python -m tests.support.sqlite_comparison
 	@$(BIN)/python -m tests.support.postgres_comparison
+
+isolation: .venv/.dev ## Run PostgreSQL's isolation specs on three nodes; SPECS=DIR names src/test/isolation of its source
+	@$(BIN)/python -m tests.support.isolation_specs $(SPECS)
 
 clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node; installs them into .venv-clients
 	@$(BIN)/python -m tests.clients.run
