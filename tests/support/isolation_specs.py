@@ -100,7 +100,7 @@ async def run_spec(tester: Path, spec: Path, server: Address, user: str) -> str:
     await trio.to_thread.run_sync(create_database)
     done = await trio.run_process(
         ["timeout", str(TIMEOUT_S), tester, f"{target} dbname={database}"],
-        stdin=spec.read_bytes(),
+        stdin=await trio.Path(spec).read_bytes(),
         capture_stdout=True,
         stderr=subprocess.STDOUT,
         check=False,
