@@ -13,6 +13,7 @@ import trio
 
 from mynode.actors.alarms import Alarms
 from mynode.actors.driving import back_off, drive
+from mynode.actors.errands import Errands
 from mynode.actors.health import Health, Trouble
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.protocol import Connection, LaneAsk, RouterMessage, Ticket
@@ -38,7 +39,7 @@ from mynode.base.limits import (
     PRECEDENCE_PATIENCE_MS,
     VIEW_TIMEOUT_S,
 )
-from mynode.base.pausing import Pause, paced
+from mynode.base.pausing import Errand, Pause, paced
 from mynode.base.sql_errors import InFailedTransactionError, LockNotAvailableError
 from mynode.machine.outcomes import Conflicted, Outcome
 from mynode.mvcc.view import ReadView
@@ -126,6 +127,7 @@ class SqlSessionActor:
         alarms: Alarms,
         health: Health,
         tracer: Tracer,
+        errands: Errands,
     ) -> None:
         self._session = session
         self._inbox = inbox
@@ -141,6 +143,7 @@ class SqlSessionActor:
         self._alarms = alarms
         self._health = health
         self._tracer = tracer
+        self._errands = errands
         self._seat: Seat | None = None
         """For a statement that takes turns with others, or a transaction that holds much memory; see `turns`."""
         self._is_out_of_memory = False
@@ -485,7 +488,7 @@ class SqlSessionActor:
                 self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
 
     async def _wait_for(
-        self, effect: OpenView | GoFirst | CollectMarks | RunInLane | Claim | Emit | Limit | Pause | Backoff
+        self, effect: OpenView | GoFirst | CollectMarks | RunInLane | Claim | Emit | Limit | Pause | Backoff | Errand
     ) -> Answer:
         match effect:
             case OpenView(at_least):
@@ -509,6 +512,8 @@ class SqlSessionActor:
             case Pause():
                 self._seat = self._seat or Seat(self._end_for_memory)
                 await self._turns.next(self._seat)
+            case Errand():
+                return await self._errands.perform(effect)
             case Backoff(attempt):
                 await back_off(attempt, self._random)
             case _:

@@ -8,7 +8,10 @@ few milliseconds, the call first lets other tasks run; it raises an error if the
       └─ runs other tasks ◄──┴──────────── switches back, and the stack stays as it is ◄─┘
 
 A greenlet is a separate call stack in the same thread. Nothing runs in parallel, and other tasks can run only at calls
-of `pause_if_due`. Work in a greenlet must never call Trio.
+of `pause_if_due` and `wait_for`. Work in a greenlet must never call Trio.
+
+`wait_for` uses the same switch for any other effect. So a function such as `nextval` can wait for the node, although
+its callers are not generators.
 """
 
 from __future__ import annotations
@@ -108,6 +111,39 @@ def without_pause(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
         _idle.turns_left = -1
 
 
+class Errand(Frozen):
+    """The base class of effects that code below the session layer waits for. `actors.errands` carries them out."""
+
+
+def wait_for(effect: object) -> Any:
+    """Yield an effect from any depth of the call stack, as if the generator under `paced` had. Returns its answer.
+
+    Raises:
+        TooLongError: the work does not run under `paced`, and so cannot wait.
+        MyNodeError: the effect failed, or the statement was ended meanwhile.
+    """
+    worker = getcurrent()
+    if not isinstance(worker, _Worker):
+        raise TooLongError("the work needs to wait")
+    return worker.wait_for(effect)
+
+
+def in_place(steps: Generator[Any, Any, T]) -> T:
+    """Like `yield from steps`, for a function that is not a generator. Each effect is passed to `wait_for`."""
+    try:
+        effect = steps.send(None)
+        while True:
+            try:
+                answer = wait_for(effect)
+            except BaseException as error:
+                effect = steps.throw(error)
+            else:
+                effect = steps.send(answer)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+
+
 def with_pauses(items: Iterable[T]) -> Iterator[T]:
     """The same items, with calls of `pause_if_due` in between, for loops inside C functions such as `set(items)`.
 
@@ -171,6 +207,10 @@ class _Worker(greenlet):
             self.parent.switch(_PAUSE)
         else:
             _clock.due = self.due
+
+    def wait_for(self, effect: object) -> Any:
+        self._raise_end()
+        return self.parent.switch(effect)
 
     def pause_to_clean_up(self) -> None:
         if _clock.now() >= self.due:

@@ -16,6 +16,7 @@ import trio
 
 from mynode.actors.alarms import Alarms
 from mynode.actors.checkpointer import CheckpointerActor
+from mynode.actors.errands import Errands
 from mynode.actors.groups import GroupsActor
 from mynode.actors.health import Health
 from mynode.actors.hot_lane import HotLaneActor
@@ -203,6 +204,7 @@ class Node:
         self.standings = Standings(self.measures, identity.node_id)
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
         self._make_lane()
+        self._errands = Errands()
         self._make_gauges(files)
         self.front = self._make_front()
 
@@ -384,6 +386,7 @@ class Node:
             alarms=self._alarms,
             health=self.health,
             tracer=self.tracer,
+            errands=self._errands,
         )
 
     # --- running -----------------------------------------------------------------------------------------------------

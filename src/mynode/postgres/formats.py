@@ -46,6 +46,7 @@ from mynode.values.types import (
     UNKNOWN,
     UUID,
     VARCHAR,
+    VOID,
     SqlType,
     Value,
     type_from_text,
@@ -107,7 +108,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
     NUMERIC: _Binary(binary.encode_numeric, binary.decode_numeric),
     REAL: _Binary(binary.encode_float(4), lambda data: shortest(binary.decode_float(4)(data))),
     FLOAT: _Binary(binary.encode_float(8), binary.decode_float(8)),
-    **dict.fromkeys((*TEXTS, UNKNOWN), _TEXT_BINARY),
+    **dict.fromkeys((*TEXTS, UNKNOWN, VOID), _TEXT_BINARY),
     # One byte, even if there is no character.
     CHAR_BYTE: _Binary(lambda value: value.encode() or b"\0", lambda data: _decode_text(data.rstrip(b"\0"))),
     BYTEA: _Binary(bytes, bytes),
@@ -225,7 +226,7 @@ def parameter(data: bytes | None, oid: int, *, is_binary: bool) -> Value:
     return text if type_ in _AS_THEY_ARE else parse_text(text, type_)
 
 
-_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN)
+_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, VOID)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""
 
 

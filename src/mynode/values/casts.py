@@ -95,6 +95,7 @@ from mynode.values.types import (
     TIMESTAMPTZ,
     TIMETZ,
     VECTORS,
+    VOID,
     Category,
     SqlType,
     Value,
@@ -211,7 +212,7 @@ def _needs_catalog(value: Value) -> Value:
     unreachable(f"{value!r} can be looked up only by a statement")
 
 
-_NOT_TEXTS: Final = (*(type_ for type_ in STORED_TYPES if type_ not in TEXTS), *ARRAYS, *VECTORS)
+_NOT_TEXTS: Final = (*(type_ for type_ in STORED_TYPES if type_ not in TEXTS), *ARRAYS, *VECTORS, VOID)
 
 
 def _same(value: Value) -> Value:

@@ -237,6 +237,8 @@ ANY_ARRAY: Final = SqlType("anyarray", 2277, 0, -1, Category.ARRAY)
 
 RECORD: Final = SqlType("record", 2249, 2287)
 """The type of a whole row as one value. `record_of` makes the types whose entries are known."""
+VOID: Final = SqlType("void", 2278, 0, 4)
+"""The result of a function that returns nothing. Its value is the empty text."""
 _MOST_ENTRIES: Final = 4_096
 _KEPT_RECORDS: Final = 1_024
 SAME_AS_TEXT: Final = (VARCHAR, NAME, CHAR_BYTE)
@@ -330,10 +332,10 @@ _NAMES: Final = {
     JSON: ("JSON",),
     JSONB: ("JSONB",),
     JSONPATH: ("JSONPATH",),
-    **{type_: (type_.name.upper(),) for type_ in (*REGISTERED, *VECTORS)},
+    **{type_: (type_.name.upper(),) for type_ in (*REGISTERED, *VECTORS, VOID)},
 }
 _BY_NAME: Final = {name: sql_type for sql_type, names in _NAMES.items() for name in names}
-_BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGISTERED, *VECTORS, UNKNOWN)}
+_BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGISTERED, *VECTORS, UNKNOWN, VOID)}
 _VARCHAR: Final = frozenset(("VARCHAR", "CHARACTER VARYING", "CHAR VARYING"))
 _CHAR: Final = frozenset(("CHAR", "CHARACTER"))
 TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))

@@ -322,3 +322,19 @@ def test_each_thread_takes_its_own_turns() -> None:
     for thread in threads:
         thread.join()
     assert paused == [1, 1, 1]
+
+
+def test_a_plain_function_yields_effects_and_gets_their_answers_and_errors():
+    def asking():
+        try:
+            yield "second"
+        except Stop:
+            return (yield "third")
+
+    driven = paced(steps(lambda: (pausing.wait_for("first"), pausing.in_place(asking()))))
+    assert [next(driven), driven.send(1), driven.throw(Stop())] == ["first", "second", "third"]
+    with pytest.raises(StopIteration) as ended:
+        driven.send(3)
+    assert ended.value.value == (1, 3)
+    with pytest.raises(pausing.TooLongError):
+        pausing.wait_for("outside")

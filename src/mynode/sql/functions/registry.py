@@ -61,6 +61,7 @@ from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.functions.regular_expressions import REGULAR_EXPRESSIONS
 from mynode.sql.functions.sequences import SEQUENCES
 from mynode.sql.functions.series import SERIES
+from mynode.sql.functions.sleeping import SLEEPING
 from mynode.sql.functions.strings import STRINGS
 from mynode.sql.functions.system import SYSTEM
 from mynode.sql.functions.times import TIMES
@@ -118,6 +119,7 @@ FUNCTIONS: Final = (
     *CATALOG,
     *SEQUENCES,
     *SERIES,
+    *SLEEPING,
     *JSON_VALUES,
     *JSON_READING,
     *JSON_QUERIES,

@@ -1,0 +1,43 @@
+"""`pg_sleep` and its relatives."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import datetime, timedelta
+from typing import Final, Protocol
+
+from mynode.base.pausing import Errand, wait_for
+from mynode.sql.functions.function import Function
+from mynode.values.types import FLOAT, INTERVAL, TIMESTAMPTZ, VOID
+
+
+class Sleep(Errand):
+    """Waits for this long. Result: None."""
+
+    seconds: float
+
+
+class _Context(Protocol):
+    now: datetime
+    clock: Callable[[], datetime] | None
+
+
+def _sleep(_: _Context, seconds: float) -> str:
+    if seconds > 0:
+        wait_for(Sleep(seconds))
+    return ""
+
+
+def _sleep_for(context: _Context, duration: timedelta) -> str:
+    return _sleep(context, duration.total_seconds())
+
+
+def _sleep_until(context: _Context, end: datetime) -> str:
+    return _sleep_for(context, end - (context.now if context.clock is None else context.clock()))
+
+
+SLEEPING: Final = (
+    Function("pg_sleep", (FLOAT,), VOID, _sleep, takes_context=True, volatile=True),
+    Function("pg_sleep_for", (INTERVAL,), VOID, _sleep_for, takes_context=True, volatile=True),
+    Function("pg_sleep_until", (TIMESTAMPTZ,), VOID, _sleep_until, takes_context=True, volatile=True),
+)
