@@ -98,6 +98,17 @@ async def user_of(target: str) -> object:
 # --- PostgreSQL's clients --------------------------------------------------------------------------------------------
 
 
+async def test_libpq_with_channel_binding_the_newest_protocol_and_a_cancel_request(node: Node) -> None:
+    options = {"max_protocol_version": "latest"} if psycopg.pq.version() >= 180_000 else {}
+
+    def work() -> object:
+        with psycopg.connect(node.url("ada", "correct horse"), channel_binding="require", **options) as connection:
+            connection.cancel_safe()
+            return connection.execute("SELECT session_user").fetchone()
+
+    assert await in_thread(work) == ("ada",)
+
+
 async def test_psycopg_and_asyncpg_log_in_by_scram(node: Node) -> None:
     def with_psycopg() -> object:
         with psycopg.connect(node.url("ada", "correct horse") + "&sslmode=verify-full") as connection:

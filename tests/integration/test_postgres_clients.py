@@ -22,9 +22,11 @@ import asyncpg
 import psycopg
 import pytest
 import trio
+import trio.testing
 
 from mynode.base.limits import MAX_APPEND_BYTES
 from mynode.embedded import open_embedded
+from mynode.postgres.replies import message
 from mynode.postgres.server import PostgresServer
 from tests.support.postgres_clients import in_thread, postgres_node
 
@@ -559,3 +561,43 @@ async def test_one_client_too_many_is_told_so(tmp_path: Path) -> None:
 
         await in_thread(connect_twice)
         nursery.cancel_scope.cancel()
+
+
+async def test_prepare_keeps_its_constants_after_a_similar_query(url: str) -> None:
+    def work() -> object:
+        with psycopg.connect(url, autocommit=True) as connection:
+            connection.execute("CREATE TABLE t (a INTEGER, b TEXT); INSERT INTO t VALUES (1, 'x'), (2, 'y')")
+            connection.execute("SELECT a FROM t WHERE b = 'y' AND a < %s", (9,))
+            connection.execute("PREPARE p AS SELECT a FROM t WHERE b = 'x' AND a < $1")
+            return connection.execute("EXECUTE p(9)").fetchall()
+
+    assert await in_thread(work) == [(1,)]
+
+
+async def test_a_value_over_the_limit_leaves_the_connection_usable(url: str) -> None:
+    def work() -> object:
+        with psycopg.connect(url, autocommit=True) as connection:
+            with pytest.raises(psycopg.errors.ProgramLimitExceeded):
+                connection.execute("SELECT length(%b)", (bytes(17 << 20),))
+            return connection.execute("SELECT 1").fetchone()
+
+    assert await in_thread(work) == (1,)
+
+
+async def test_a_stopping_server_answers_what_it_has_read_and_says_why_it_closes(tmp_path: Path) -> None:
+    async with open_embedded(tmp_path / "data") as transport, trio.open_nursery() as nursery:
+        server = PostgresServer(transport.sessions, Random(1))
+        client, served = trio.testing.memory_stream_pair()
+        nursery.start_soon(server.serve, served)
+        start = b"\0\3\0\2user\0ada\0\0"
+        await client.send_all((len(start) + 4).to_bytes(4, "big") + start)
+        received = b""
+        while not received.endswith(b"Z\0\0\0\5I"):
+            received += await client.receive_some()
+        assert received.startswith(b"v\0\0\0\x0c\0\3\0\0")
+        await client.send_all(message(b"Q", b"CREATE TABLE t (a INTEGER)\0"))
+        while not any(session.is_running for session in server._running.values()):
+            await trio.lowlevel.checkpoint()
+        await server.stop()
+        received = b"".join([data async for data in client])
+    assert re.fullmatch(rb"C....CREATE TABLE\0Z....IE....SFATAL\0.*C57P01\0.*", received, re.DOTALL)

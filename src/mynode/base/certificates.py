@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Callable, Mapping
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
@@ -26,6 +27,27 @@ HTTP: Final = "http/1.1"
 POSTGRESQL: Final = "postgresql"
 PROTOCOLS: Final = (POSTGRESQL, HTTP, GRPC)
 """The ALPN protocols that a node speaks, in order of preference."""
+
+
+class ServerContext(ssl.SSLContext):
+    """A context that remembers the certificate that it shows, which `ssl` does not tell."""
+
+    pem = b""
+
+    @cached_property
+    def end_point(self) -> bytes | None:
+        """The certificate's hash for channel binding (RFC 5929); None if its signature names no hash function."""
+        from cryptography import exceptions, x509  # Only for logins by password, because it takes several MB.
+        from cryptography.hazmat.primitives import hashes
+
+        try:
+            certificate = x509.load_pem_x509_certificate(self.pem)
+            function = certificate.signature_hash_algorithm
+        except (ValueError, exceptions.UnsupportedAlgorithm):
+            return None
+        if function is None:
+            return None
+        return certificate.fingerprint(hashes.SHA256() if function.name in ("md5", "sha1") else function)
 
 
 class Certificates:
@@ -66,7 +88,7 @@ class Certificates:
         return context
 
     def _make_for_server(self) -> ssl.SSLContext:
-        context = self._loaded(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+        context = self._loaded(ServerContext(ssl.PROTOCOL_TLS_SERVER))
         context.set_alpn_protocols(list(PROTOCOLS))
         context.verify_mode = ssl.CERT_OPTIONAL
         context.num_tickets = 0  # Each connection shows its certificate: it may have expired since the last one.
@@ -80,6 +102,8 @@ class Certificates:
             if self._cert is not None:
                 reading = self._cert
                 context.load_cert_chain(reading, self._key, password="")  # Without this, OpenSSL asks the terminal.
+                if isinstance(context, ServerContext):
+                    context.pem = reading.read_bytes()
         except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
             reason = error.reason if isinstance(error, ssl.SSLError) else getattr(error, "strerror", None)
             raise ConfigError(

@@ -14,29 +14,33 @@ The server stores only a verifier, in PostgreSQL's form:
 | 2    | server | r=(both random texts),s=(salt),i=4096                                                |
 | 3    | client | c=biws,r=(both),p=(ClientKey XOR HMAC(StoredKey, messages 1 to 3))                   |
 | 4    | server | v=(HMAC(ServerKey, messages 1 to 3)), so that the client knows the server, too       |
+
+With SCRAM-SHA-256-PLUS, message 1 begins with `p=tls-server-end-point`, and `c` also contains the hash of the
+certificate that the client has seen (RFC 5929). So nobody between client and server can pass the login on.
 """
 
 from __future__ import annotations
 
 import hmac
 import re
+import stringprep
 from base64 import b64decode, b64encode
 from dataclasses import dataclass, field
 from hashlib import pbkdf2_hmac, sha256
-from stringprep import in_table_b1, in_table_c12
 from typing import Final
 from unicodedata import normalize
 
 from mynode.base.errors import ProtocolViolationError
 
 MECHANISM: Final = "SCRAM-SHA-256"
+BOUND_MECHANISM: Final = "SCRAM-SHA-256-PLUS"
 ITERATIONS: Final = 4_096
 MAX_ITERATIONS: Final = 100_000
 """Users choose their own verifiers, and other logins wait while a node checks a password."""
 SALT_BYTES: Final = 16
 _KEY: Final = "([A-Za-z0-9+/]{43}=)"
 _VERIFIER: Final = re.compile(rf"SCRAM-SHA-256\$([0-9]{{1,9}}):([A-Za-z0-9+/=]+)\${_KEY}:{_KEY}")
-_FIRST: Final = re.compile(r"([ny]),(?:a=[^,]*)?,((?:m=[^,]*,)?n=[^,]*,r=([!-+\--~]+)(?:,.*)?)")
+_FIRST: Final = re.compile(r"([ny]|p=[^,]*),(?:a=[^,]*)?,((?:m=[^,]*,)?n=[^,]*,r=([!-+\--~]+)(?:,.*)?)")
 _LAST: Final = re.compile(r"(c=([A-Za-z0-9+/=]+),r=([!-+\--~]+)(?:,.*)?),p=([A-Za-z0-9+/=]+)")
 
 
@@ -52,7 +56,11 @@ class Verifier:
     @classmethod
     def of(cls, password: str, salt: bytes, iterations: int = ITERATIONS) -> Verifier:
         """The verifier of a password."""
-        salted = pbkdf2_hmac("sha256", _prepared(password), salt, iterations)
+        return cls._derived(_prepared(password), salt, iterations)
+
+    @classmethod
+    def _derived(cls, prepared: str, salt: bytes, iterations: int) -> Verifier:
+        salted = pbkdf2_hmac("sha256", prepared.encode(), salt, iterations)
         client_key = hmac.digest(salted, b"Client Key", "sha256")
         return cls(iterations, salt, sha256(client_key).digest(), hmac.digest(salted, b"Server Key", "sha256"))
 
@@ -78,8 +86,10 @@ class Verifier:
 
     def accepts(self, password: str) -> bool:
         """Whether this is the password. Takes about 2 ms."""
-        found = Verifier.of(password, self.salt, self.iterations)
-        return hmac.compare_digest(found.stored_key, self.stored_key)
+        # Earlier releases normalized the passwords that SASLprep refuses, and their verifiers may still be stored.
+        forms = {_prepared(password), normalize("NFKC", _mapped(password)) or password}
+        found = [self._derived(form, self.salt, self.iterations) for form in forms]
+        return any(hmac.compare_digest(each.stored_key, self.stored_key) for each in found)
 
 
 class ServerExchange:
@@ -87,11 +97,15 @@ class ServerExchange:
 
     Args:
         nonce: the server's random text, which must be new each time.
+        end_point: the hash of the server's certificate, if the server has offered `BOUND_MECHANISM`.
+        is_bound: whether the client has chosen that mechanism.
     """
 
-    def __init__(self, verifier: Verifier, nonce: str) -> None:
+    def __init__(self, verifier: Verifier, nonce: str, end_point: bytes | None = None, is_bound: bool = False) -> None:
         self._verifier = verifier
         self._nonce = nonce
+        self._end_point = end_point
+        self._is_bound = is_bound
         self._covered = ""
 
     def first(self, message: str) -> str:
@@ -99,7 +113,12 @@ class ServerExchange:
         match = _FIRST.fullmatch(message)
         if match is None:
             raise ProtocolViolationError("malformed SCRAM message")
-        self._header = _text(message[: match.start(2)].encode())
+        # `y` says that the client was not offered channel binding. If it was, somebody has removed the offer.
+        allowed = ("p=tls-server-end-point",) if self._is_bound else ("n",) if self._end_point else ("n", "y")
+        if match[1] not in allowed:
+            raise ProtocolViolationError("SCRAM channel binding negotiation error")
+        bound_to = self._end_point if self._is_bound else None
+        self._header = _text(message[: match.start(2)].encode() + (bound_to or b""))
         self._nonce = match[3] + self._nonce
         answer = f"r={self._nonce},s={_text(self._verifier.salt)},i={self._verifier.iterations}"
         self._covered = f"{match[2]},{answer}"
@@ -108,8 +127,10 @@ class ServerExchange:
     def last(self, message: str) -> str | None:
         """Answer message 3 with message 4; None if the password is wrong. Raises `ProtocolViolationError`."""
         match = _LAST.fullmatch(message)
-        if match is None or match[2] != self._header or match[3] != self._nonce:
+        if match is None or match[3] != self._nonce:
             raise ProtocolViolationError("malformed SCRAM message")
+        if match[2] != self._header:
+            raise ProtocolViolationError("SCRAM channel binding check failed")
         covered = f"{self._covered},{match[1]}".encode()
         try:
             proof = b64decode(match[4], validate=True)
@@ -126,7 +147,31 @@ def _text(data: bytes) -> str:
     return b64encode(data).decode()
 
 
-def _prepared(password: str) -> bytes:
-    """The normalized password (SASLprep, RFC 4013), so that `é` is the same on all keyboards."""
-    mapped = "".join(" " if in_table_c12(char) else char for char in password if not in_table_b1(char))
-    return normalize("NFKC", mapped).encode() or password.encode()
+_PROHIBITED: Final = (
+    *(stringprep.in_table_a1, stringprep.in_table_c21_c22, stringprep.in_table_c3, stringprep.in_table_c4),
+    *(stringprep.in_table_c5, stringprep.in_table_c6, stringprep.in_table_c7, stringprep.in_table_c8),
+    stringprep.in_table_c9,
+)
+
+
+def _prepared(password: str) -> str:
+    """The normalized password (SASLprep, RFC 4013), so that `é` is the same on all keyboards.
+
+    Like libpq, this leaves a password unchanged if SASLprep refuses it, and checks it before it is normalized.
+    """
+    mapped = _mapped(password)
+    if not mapped or any(is_in(char) for char in set(mapped) for is_in in _PROHIBITED):
+        return password
+    is_right_to_left = stringprep.in_table_d1
+    if any(map(is_right_to_left, mapped)) and (
+        any(map(stringprep.in_table_d2, mapped)) or not (is_right_to_left(mapped[0]) and is_right_to_left(mapped[-1]))
+    ):
+        return password
+    return normalize("NFKC", mapped)
+
+
+def _mapped(password: str) -> str:
+    """The password with plain spaces, and without invisible characters."""
+    return "".join(
+        " " if stringprep.in_table_c12(char) else "" if stringprep.in_table_b1(char) else char for char in password
+    )

@@ -117,13 +117,25 @@ async def serve(
     http = partial(serve_http, cluster=cluster, logins=logins)
     port = _Port(grpc, postgres, http, certificates, allows_plain=allows_plain)
     bound = Address(*listeners[0].socket.getsockname()[:2])
-    try:
-        log.info("listening", address=str(bound))
-        task_status.started(bound)
-        await trio.serve_listeners(port.serve, listeners)
-    finally:
-        with trio.CancelScope(shield=True):
-            await port.grpc.stop()
+    async with trio.open_nursery() as nursery:
+        connections: trio.Nursery = await nursery.start(_shielded_nursery)
+        try:
+            log.info("listening", address=str(bound))
+            task_status.started(bound)
+            await trio.serve_listeners(port.serve, listeners, handler_nursery=connections)
+        finally:
+            with trio.CancelScope(shield=True):
+                await postgres.stop()
+                connections.cancel_scope.cancel()
+                await grpc.stop()
+
+
+async def _shielded_nursery(task_status: trio.TaskStatus[trio.Nursery]) -> None:
+    """Provide a nursery whose tasks end only when its own scope is cancelled."""
+    async with trio.open_nursery() as nursery:
+        task_status.started(nursery)
+        nursery.cancel_scope.shield = True
+        await trio.sleep_forever()
 
 
 class _Port:
@@ -177,10 +189,10 @@ class _Port:
                     with trio.fail_after(FIRST_BYTES_TIMEOUT_S):
                         connection = await encrypted(stream, context)
                 if protocol == HTTP:
-                    await self._serve_http(ClientStream(connection))
-            async with connection:
-                if protocol == POSTGRESQL:
-                    await self._postgres.serve(connection, self._waiting())
+                    async with connection:
+                        await self._serve_http(ClientStream(connection))
+            if protocol == POSTGRESQL:
+                await self._postgres.serve(connection, self._waiting())
         except (OSError, trio.BrokenResourceError, trio.TooSlowError) as error:
             log.info("connection closed", reason=str(error.__cause__ or error))
         except Exception:

@@ -5,19 +5,23 @@ from __future__ import annotations
 import os
 import ssl
 from contextlib import suppress
+from typing import Final
 
 import trio
 
 from mynode.actors.logins import Caller
+from mynode.base.certificates import ServerContext
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
 from mynode.postgres.exchange import RECEIVE_BYTES
 
+GOODBYE_TIMEOUT_S: Final = 0.5
+_QUIET_S: Final = 0.02
+
 
 async def encrypted(stream: trio.abc.Stream, context: ssl.SSLContext) -> trio.SSLStream[trio.abc.Stream]:
     """Wrap the stream in TLS. Raises `trio.BrokenResourceError` if the handshake fails."""
-    # PostgreSQL and HTTP messages carry their lengths, so clients may disconnect without a TLS close_notify.
-    secured = trio.SSLStream(stream, context, server_side=True, https_compatible=True)
+    secured = trio.SSLStream(stream, context, server_side=True)
     await secured.do_handshake()
     return secured
 
@@ -45,6 +49,29 @@ class ClientStream:
                 sent = os.write(stream.socket.fileno(), data)
         if sent < len(data):
             await stream.send_all(data[sent:])
+
+    async def close(self, last: bytes = b"", *, lingers: bool = False) -> None:
+        """Send the last bytes if the client still reads, end TLS with its close_notify, and close the connection.
+
+        This takes at most `GOODBYE_TIMEOUT_S`, and cannot be cancelled.
+
+        Args:
+            lingers: whether to discard what the client still sends. Closing with unread bytes resets the connection,
+                and then the client can lose replies that were already sent.
+        """
+        with trio.move_on_after(GOODBYE_TIMEOUT_S, shield=True):
+            async with self._stream:
+                with suppress(trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
+                    await self.send_all(last)
+                    while lingers:
+                        with trio.fail_after(_QUIET_S):
+                            lingers = bool(await self.receive_some())
+
+    @property
+    def end_point(self) -> bytes | None:
+        """What a login can be bound to (`ServerContext.end_point`); None without TLS."""
+        context = self._stream.context if isinstance(self._stream, trio.SSLStream) else None
+        return context.end_point if isinstance(context, ServerContext) else None
 
     @property
     def caller(self) -> Caller:

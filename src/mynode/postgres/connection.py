@@ -73,6 +73,7 @@ _DECODERS_KEPT: Final = 32
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Describe(True, ""))
+_TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
 _FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
 
 
@@ -115,7 +116,6 @@ class PostgresConnection:
                 await self._answer(request)
             except (MyNodeError, StatementFailed) as error:
                 if isinstance(error, _ENDS):
-                    await self._exchange.flush()
                     raise
                 await self._fail(error, is_simple=_is_simple(request))
 
@@ -167,16 +167,18 @@ class PostgresConnection:
     async def _fail(self, error: MyNodeError | StatementFailed, *, is_simple: bool) -> None:
         try:
             await self._runner.settle()
+        except ShuttingDownError:
+            raise
         except (MyNodeError, StatementFailed) as earlier:
             error = earlier
         failed = error if isinstance(error, StatementFailed) else StatementFailed(ErrorInfo.of(error))
+        self._exchange.replies += replies.error(failed.error, where=failed.where)
         await self._session.pass_over()
         await self._session.fail_transaction()
         try:
             await self._session.end_implicit(commits=False)
         except StatementFailed as also:
             log.info("rollback failed", reason=also.error.message)
-        self._exchange.replies += replies.error(failed.error, where=failed.where)
         if is_simple:
             self._ready()
         else:
@@ -390,7 +392,7 @@ def _checked_statements(sql: str) -> list[tuple[int, str]]:
 
     Raises `StatementFailed` if one of them has a syntax error: then none of them may run.
     """
-    statements = locate_statements(sql)
+    statements = _with_trace_comment(sql, locate_statements(sql))
     if len(statements) > 1:
         for offset, text in statements:
             try:
@@ -398,6 +400,16 @@ def _checked_statements(sql: str) -> list[tuple[int, str]]:
             except SqlError as error:
                 raise StatementFailed(ErrorInfo.of(error)).moved(offset) from error
     return statements
+
+
+def _with_trace_comment(sql: str, statements: list[tuple[int, str]]) -> list[tuple[int, str]]:
+    """The statements, each with the `traceparent` of a comment that stands before, between or after them."""
+    if "traceparent=" not in sql:
+        return statements
+    starts = [*(offset for offset, _ in statements), len(sql)]
+    ends = [0, *(offset + len(text) for offset, text in statements)]
+    found = next(filter(None, map(_TRACE_PARENT.search, repeat(sql), ends, starts)), None)
+    return statements if found is None else [(offset, f"{text} /*{found[0]}*/") for offset, text in statements]
 
 
 def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:

@@ -8,6 +8,7 @@ from typing import Final, Protocol
 
 import trio
 
+from mynode.base.errors import ShuttingDownError
 from mynode.postgres.kept_memory import Share
 from mynode.postgres.requests import Close, Flush, Request, RequestReader, Sync
 
@@ -40,9 +41,10 @@ class Exchange:
 
     Attributes:
         replies: the bytes to send. Append replies here.
+        scope: the client is served within this scope, so that `stop` can end the wait for a request.
     """
 
-    __slots__ = ("_reader", "_requests", "_stream", "_taken", "replies", "share")
+    __slots__ = ("_is_idle", "_is_stopping", "_reader", "_requests", "_stream", "_taken", "replies", "scope", "share")
 
     def __init__(self, stream: ByteStream, reader: RequestReader, share: Share) -> None:
         self.share = share
@@ -51,9 +53,17 @@ class Exchange:
         self._reader = reader
         self._requests: deque[Request] = deque()
         self.replies = bytearray()
+        self.scope = trio.CancelScope()
+        self._is_idle = self._is_stopping = False
+
+    def stop(self) -> None:
+        """Read no more from the client. Requests that have been read are still answered."""
+        self._is_stopping = True
+        if self._is_idle:
+            self.scope.cancel()
 
     async def next_request(self) -> Request | None:
-        """The next request; None if the client has left. Raises `SynchronizationLostError`."""
+        """The next request; None if the client has left. Raises `SynchronizationLostError`, `ShuttingDownError`."""
         while not self._requests:
             await self.flush()
             self._requests.extend(islice(self._reader.requests(), READ_AT_ONCE))
@@ -62,7 +72,11 @@ class Exchange:
                 break
             if self.share.incomplete_bytes > RECEIVE_BYTES:
                 self.share.memory.check()
+            if self._is_stopping:
+                raise ShuttingDownError.of_node()
+            self._is_idle = True
             data = await self._stream.receive_some(RECEIVE_BYTES)
+            self._is_idle = False
             if not data:
                 return None
             self._reader.feed(data)

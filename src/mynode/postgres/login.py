@@ -6,31 +6,35 @@ import secrets
 from struct import Struct
 from typing import Final
 
-from mynode.actors.logins import Caller, Logins
+from mynode.actors.logins import Logins
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.scram import MECHANISM, ServerExchange
+from mynode.base.scram import BOUND_MECHANISM, MECHANISM, ServerExchange
 from mynode.postgres import replies
-from mynode.postgres.exchange import ByteStream
+from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.requests import Password, RequestReader
 
 _MAX_BYTES: Final = 4_096
 _LENGTH: Final = Struct(">i")
 
 
-async def log_in(stream: ByteStream, reader: RequestReader, logins: Logins, caller: Caller, user: str) -> str:
+async def log_in(stream: ClientStream, reader: RequestReader, logins: Logins, user: str) -> str:
     """The role's name, once the client has proved that it is this user.
 
     Raises `InvalidPasswordError`, or `ProtocolViolationError` if the client does not follow the protocol.
     """
+    caller = stream.caller
     await logins.catch_up()
     admitted = await logins.admit(caller, user)
     if isinstance(admitted, str):
         return admitted
-    await stream.send_all(replies.sasl_mechanisms(MECHANISM))
-    mechanism, separator, rest = (await _answer(stream, reader)).partition(b"\0")
-    if mechanism != MECHANISM.encode() or not separator or _LENGTH.pack(len(rest) - _LENGTH.size) != rest[:4]:
+    end_point = stream.end_point
+    offered = (MECHANISM,) if end_point is None else (BOUND_MECHANISM, MECHANISM)
+    await stream.send_all(replies.sasl_mechanisms(*offered))
+    chosen, separator, rest = (await _answer(stream, reader)).partition(b"\0")
+    mechanism = _text(chosen)
+    if mechanism not in offered or not separator or _LENGTH.pack(len(rest) - _LENGTH.size) != rest[:4]:
         raise ProtocolViolationError("client selected an invalid SASL authentication mechanism")
-    exchange = ServerExchange(admitted, secrets.token_urlsafe())
+    exchange = ServerExchange(admitted, secrets.token_urlsafe(), end_point, mechanism == BOUND_MECHANISM)
     await stream.send_all(replies.sasl_continue(exchange.first(_text(rest[_LENGTH.size :]))))
     proof = exchange.last(_text(await _answer(stream, reader)))
     if proof is None:
@@ -39,7 +43,7 @@ async def log_in(stream: ByteStream, reader: RequestReader, logins: Logins, call
     return await logins.name_of(caller, user, admitted)
 
 
-async def _answer(stream: ByteStream, reader: RequestReader) -> bytes:
+async def _answer(stream: ClientStream, reader: RequestReader) -> bytes:
     """The client's next message, which must be a short password message."""
     while True:
         for request in reader.requests():

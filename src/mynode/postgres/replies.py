@@ -25,6 +25,7 @@ from typing import Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.frozen import Frozen
+from mynode.postgres.requests import PROTOCOL_3_0
 from mynode.session.api import RESULT_CHANGED, ErrorInfo, Notice, TransactionStatus
 
 _HEADER: Final = Struct("!ci")
@@ -71,9 +72,9 @@ def _text(text: str) -> bytes:
 AUTHENTICATED: Final = message(b"R", _INT32.pack(0))
 
 
-def sasl_mechanisms(name: str) -> bytes:
-    """Asks the client to authenticate with this SASL mechanism."""
-    return message(b"R", _INT32.pack(10) + name.encode() + b"\0\0")
+def sasl_mechanisms(*names: str) -> bytes:
+    """Asks the client to authenticate with one of these SASL mechanisms."""
+    return message(b"R", _INT32.pack(10) + b"".join(map(_text, names)) + b"\0")
 
 
 def sasl_continue(text: str) -> bytes:
@@ -111,7 +112,7 @@ def cancel_key(process_id: int, secret: int) -> bytes:
 def lower_version(unknown_options: Sequence[str]) -> bytes:
     """`v`: for a client of a later version 3.x. The server uses 3.0, and does not know these protocol options."""
     options = b"".join(map(_text, unknown_options))
-    return message(b"v", _INT32.pack(0) + _INT32.pack(len(unknown_options)) + options)
+    return message(b"v", _INT32.pack(PROTOCOL_3_0) + _INT32.pack(len(unknown_options)) + options)
 
 
 def ready(status: TransactionStatus) -> bytes:

@@ -26,10 +26,12 @@ from typing import Final, TypeAlias
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES, PORTION
-from mynode.base.sql_errors import CharacterNotInRepertoireError
+from mynode.base.sql_errors import CharacterNotInRepertoireError, FeatureNotSupportedError, ProgramLimitExceededError
 
 MAX_OPENING_BYTES: Final = 10_000
 """The longest request before the client's start-up, as in PostgreSQL."""
+MAX_SKIPPED_BYTES: Final = 2**30
+"""No client sends a longer request, because PostgreSQL takes none."""
 PROTOCOL_3_0: Final = 196_608
 CANCEL: Final = 80_877_102
 TLS: Final = 80_877_103
@@ -169,7 +171,7 @@ class Malformed(Frozen):
     """A request with a valid length but an invalid body. The connection continues after the error.
 
     Attributes:
-        is_query: whether it is a `Query`, after which no `Sync` follows.
+        is_query: whether it is a `Query` or a function call, after which no `Sync` follows.
     """
 
     error: MyNodeError
@@ -203,14 +205,18 @@ class RequestReader:
 
     Call `opening` until it returns a `StartUp` that the server accepts, and then `requests`.
 
-    Invariant: it contains at most one incomplete request, whose length is within the limit.
+    Invariant: it contains at most one incomplete request, whose length is within the limit. The body of a longer one
+    is never collected: it is dropped as it arrives, or passed on in pieces if it is the data of a COPY.
     """
 
-    __slots__ = ("_buffer", "_max_bytes")
+    __slots__ = ("_buffer", "_is_copy_data", "_max_bytes", "_missing_bytes")
 
     def __init__(self, max_bytes: int = MAX_REQUEST_FRAME_BYTES) -> None:
         self._buffer = bytearray()
         self._max_bytes = max_bytes
+        self._missing_bytes = 0
+        """How much of a request that is too long has not been read yet."""
+        self._is_copy_data = False
 
     @property
     def waiting_bytes(self) -> int:
@@ -251,12 +257,22 @@ class RequestReader:
         buffer = self._buffer
         start = 0
         try:
-            while len(buffer) - start >= 5:
+            while len(buffer) - start >= (1 if self._missing_bytes else 5):
+                if self._missing_bytes:
+                    piece = bytes(buffer[start : start + self._missing_bytes])
+                    start += len(piece)
+                    self._missing_bytes -= len(piece)
+                    if self._is_copy_data:
+                        yield CopyData(piece)
+                    continue
                 length = _INT32.unpack_from(buffer, start + 1)[0]
                 if buffer[start] not in _PARSERS or not 4 <= length <= self._max_bytes:
-                    if start:
+                    if start and not self._can_skip(buffer[start], length):
                         break  # The requests before it must be answered first.
-                    raise self._lost(buffer[0], length)
+                    request = self._too_long(buffer[start], length)
+                    start += 5
+                    yield request
+                    continue
                 end = start + 1 + length
                 if len(buffer) < end:
                     break
@@ -268,12 +284,23 @@ class RequestReader:
         finally:
             del buffer[:start]
 
-    def _lost(self, kind: int, length: int) -> SynchronizationLostError:
+    def _can_skip(self, kind: int, length: int) -> bool:
+        return kind in b"QPBd" and self._max_bytes < length <= MAX_SKIPPED_BYTES
+
+    def _too_long(self, kind: int, length: int) -> Request:
+        """What stands for a request with this header. Raises `SynchronizationLostError` if the header is nonsense."""
         if kind not in _PARSERS:
-            return SynchronizationLostError(f"invalid frontend message type {kind}")
-        return SynchronizationLostError(
-            f"invalid message length {length}", hint=f"A message has at most {self._max_bytes} bytes."
+            raise SynchronizationLostError(f"invalid frontend message type {kind}")
+        if not self._can_skip(kind, length):
+            raise SynchronizationLostError(f"invalid message length {length}")
+        self._missing_bytes, self._is_copy_data = length - 4, kind == ord("d")
+        if self._is_copy_data:
+            return CopyData(b"")
+        error = ProgramLimitExceededError(
+            f"a statement with its values has {length:,} bytes, but the limit is {self._max_bytes:,}",
+            hint="Send fewer rows at a time, or split a long value into several rows.",
         )
+        return Malformed(error, kind == ord("Q"))
 
 
 def _parse_opening(code: int, body: bytes) -> Opening:
@@ -306,7 +333,7 @@ def _parse(kind: int, body: bytes) -> Request:
     except (struct_error, ValueError):
         return Malformed(ProtocolViolationError("insufficient data left in message"), kind == ord("Q"))
     except MyNodeError as error:
-        return Malformed(error, kind == ord("Q"))
+        return Malformed(error, kind in b"QF")
     return request
 
 
@@ -415,6 +442,10 @@ def _parse_sync(fields: _Fields) -> Sync:
     return Sync()
 
 
+def _parse_call(_: _Fields) -> Request:
+    raise FeatureNotSupportedError("large objects and fast-path calls are not supported", hint="Use BYTEA and SELECT.")
+
+
 _OID: Final = Struct("!I")
 _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("Q"): lambda fields: Query(fields.text()),
@@ -423,6 +454,7 @@ _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("D"): lambda fields: Describe(fields.is_portal(), fields.text()),
     ord("E"): lambda fields: Execute(fields.text(), fields.int32()),
     ord("C"): lambda fields: Close(fields.is_portal(), fields.text()),
+    ord("F"): _parse_call,
     ord("H"): lambda _: Flush(),
     ord("S"): _parse_sync,
     ord("d"): lambda fields: CopyData(fields.rest()),

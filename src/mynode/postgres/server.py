@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext
 from random import Random
 from typing import Final
 
@@ -14,7 +14,14 @@ import trio
 from mynode.actors.logins import Logins
 from mynode.actors.ports import SessionPort
 from mynode.base.certificates import Certificates
-from mynode.base.errors import MyNodeError, NodeBusyError, NotProvenError, ProtocolViolationError, ShuttingDownError
+from mynode.base.errors import (
+    MyNodeError,
+    NodeBusyError,
+    NotProvenError,
+    OutcomeUnknownError,
+    ProtocolViolationError,
+    ShuttingDownError,
+)
 from mynode.base.limits import MAX_CONNECTIONS, MAX_KEPT_BYTES
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
@@ -38,7 +45,8 @@ log = structlog.get_logger(__name__)
 
 OPENING_TIMEOUT_S: Final = 10.0
 """The time limit for a client's start-up."""
-GOODBYE_TIMEOUT_S: Final = 0.5
+STOP_TIMEOUT_S: Final = 2.0
+"""How long a stopping node waits for its clients to read their last replies."""
 _RECEIVE_BYTES: Final = 4_096
 _NOTHING: Final = nullcontext()
 
@@ -53,6 +61,13 @@ _REPORTED: Final = {
     "in_hot_standby": "off",
 }
 _NOT_SETTINGS: Final = frozenset(("user", "database", "replication", "options"))
+_ELSEWHERE: Final = "Connect to another node."
+_TERMINATED: Final = ErrorInfo(
+    "57P01", "terminating connection due to administrator command", None, _ELSEWHERE, None, True
+)
+_CANNOT_CONNECT: Final = ErrorInfo("57P03", "the database system is shutting down", None, _ELSEWHERE, None, True)
+"""This is the only error after which libpq tries the next host of its list."""
+_UNCONFIRMED: Final = ErrorInfo.of(OutcomeUnknownError("the node has stopped, and the statement may have been applied"))
 
 
 class PostgresServer:
@@ -63,7 +78,8 @@ class PostgresServer:
         certificates: for TLS; None declines it.
         allows_plain: whether connections may stay unencrypted.
 
-    Invariant: `_running` contains the session of every client that has a key for cancelling.
+    Invariant: `_running` contains the session of every client that has a key for cancelling. `_exchanges` contains the
+    clients that have finished their start-up, until their connections are closed.
     """
 
     def __init__(
@@ -85,6 +101,21 @@ class PostgresServer:
         self._random = random
         self._running: dict[CancelKey, PostgresSession] = {}
         self._kept = KeptMemory(max_kept_bytes)
+        self._exchanges: set[Exchange] = set()
+        self._all_closed = trio.Event()
+
+    async def stop(self) -> None:
+        """Send the replies that clients are still owed, and close their connections, within `STOP_TIMEOUT_S`.
+
+        Call this after the node's sessions have ended, and before `serve` is cancelled. A cancellation could strike
+        between a commit and its reply.
+        """
+        if self._exchanges:
+            self._all_closed = trio.Event()
+            for exchange in self._exchanges:
+                exchange.stop()
+            with trio.move_on_after(STOP_TIMEOUT_S):
+                await self._all_closed.wait()
 
     async def serve(self, connection: trio.abc.Stream, opening: AbstractContextManager[object] = _NOTHING) -> None:
         """Serve one client until it leaves, or until the node stops. Errors of the connection end it without an
@@ -94,27 +125,32 @@ class PostgresServer:
             opening: a context for the start-up, which can cancel it.
         """
         stream = ClientStream(connection)
+        last = b""
         try:
             await self._serve(stream, opening)
         except (trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
             return
-        except trio.Cancelled:
-            await _say_goodbye(stream, _fatal(ShuttingDownError.of_node()))
-            raise
+        except (trio.Cancelled, ShuttingDownError) as error:
+            last = _fatal(_CANNOT_CONNECT)
+            if isinstance(error, trio.Cancelled):
+                raise
         except (MyNodeError, StatementFailed) as error:
-            info = error.error if isinstance(error, StatementFailed) else _fatal(error)
-            log.info("connection closed", protocol="PostgreSQL", reason=info.message)
-            await _say_goodbye(stream, info)
+            last = _fatal(_logged(error))
+        finally:
+            await stream.close(last)
 
     async def _serve(self, stream: ClientStream, opening: AbstractContextManager[object]) -> None:
         reader = RequestReader()
-        start = None
+        user = None
         with opening, trio.fail_after(OPENING_TIMEOUT_S):
             start = await self._opening(stream, reader)
             if start is None:
                 return
-            user = await log_in(stream, reader, self._logins, stream.caller, _user(start.parameters))
-        if start is None:
+            extensions = [name for name in start.parameters if name.startswith("_pq_.")]
+            if start.minor_version or extensions:
+                await stream.send_all(replies.lower_version(extensions))
+            user = await log_in(stream, reader, self._logins, _user(start.parameters))
+        if start is None or user is None:
             return
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
@@ -124,11 +160,35 @@ class PostgresServer:
         try:
             with trio.fail_after(OPENING_TIMEOUT_S):
                 await self._begin(stream, session, start, key, user)
-            with self._kept.share() as share:
-                await PostgresConnection(Exchange(stream, reader, share), session).serve()
+            await self._converse(stream, reader, session)
         finally:
             del self._running[key]
             session.close()
+
+    async def _converse(self, stream: ClientStream, reader: RequestReader, session: PostgresSession) -> None:
+        """Answer a client's requests. If the node ends the connection, the last message says why."""
+        why = exchange = None
+        try:
+            with self._kept.share() as share:
+                exchange = Exchange(stream, reader, share)
+                self._exchanges.add(exchange)
+                with exchange.scope:
+                    await PostgresConnection(exchange, session).serve()
+                if exchange.scope.cancelled_caught:
+                    why = _TERMINATED
+        except trio.Cancelled:
+            why = _UNCONFIRMED if session.is_running else _TERMINATED
+            raise
+        except (MyNodeError, StatementFailed) as error:
+            why = _TERMINATED if isinstance(error, ShuttingDownError) else _logged(error)
+        finally:
+            session.close()
+            if exchange is not None:
+                if why is not None:
+                    await stream.close(bytes(exchange.replies) + _fatal(why), lingers=True)
+                self._exchanges.remove(exchange)
+                if not self._exchanges:
+                    self._all_closed.set()
 
     async def _opening(self, stream: ClientStream, reader: RequestReader) -> StartUp | None:
         """The client's start-up; None if it only cancels a statement. Before that, the client can change to TLS."""
@@ -164,11 +224,7 @@ class PostgresServer:
         for name, value in _settings(parameters):
             session.start(f"SET {_quoted(name)} TO {string_literal(value)}", at_start=True)
             await session.next_reply()
-        out = bytearray()
-        extensions = [name for name in parameters if name.startswith("_pq_.")]
-        if start.minor_version or extensions:
-            out += replies.lower_version(extensions)
-        out += replies.AUTHENTICATED
+        out = bytearray(replies.AUTHENTICATED)
         for name, value in _reported(
             user, is_superuser=(await self._sessions.roles(fresh=False))[user].is_superuser
         ).items():
@@ -192,19 +248,14 @@ async def _enter(session: PostgresSession, database: str, user: str) -> None:
             raise
 
 
-async def _say_goodbye(stream: ByteStream, info: ErrorInfo) -> None:
-    """Tell the client why its connection ends, if it is still reading."""
-    with (
-        trio.move_on_after(GOODBYE_TIMEOUT_S, shield=True),
-        suppress(trio.BrokenResourceError, trio.ClosedResourceError),
-    ):
-        await stream.send_all(replies.error(info, severity="FATAL"))
+def _logged(error: MyNodeError | StatementFailed) -> ErrorInfo:
+    info = error.error if isinstance(error, StatementFailed) else ErrorInfo.of(error)
+    log.info("connection closed", protocol="PostgreSQL", reason=info.message)
+    return info
 
 
-def _fatal(error: MyNodeError) -> ErrorInfo:
-    if isinstance(error, ShuttingDownError):
-        return ErrorInfo("57P01", "terminating connection due to administrator command", None, error.hint, None, True)
-    return ErrorInfo.of(error)
+def _fatal(info: ErrorInfo) -> bytes:
+    return replies.error(info, severity="FATAL")
 
 
 def _user(parameters: Mapping[str, str]) -> str:

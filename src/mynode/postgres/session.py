@@ -108,6 +108,11 @@ class PostgresSession:
         return self._is_implicit
 
     @property
+    def is_running(self) -> bool:
+        """Whether a statement has no final reply yet."""
+        return self._answered < self._sequence
+
+    @property
     def status(self) -> TransactionStatus:
         """The status of the client's transaction. An implicit one does not count."""
         return TransactionStatus.IDLE if self._is_implicit else self._status
@@ -194,6 +199,8 @@ class PostgresSession:
                 self._status = reply.transaction
                 self._settle(reply.reported or _AT_FIRST)
         if reply.error is not None:
+            if reply.error.sqlstate == ShuttingDownError.sqlstate:
+                raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
             raise StatementFailed(reply.error)
         return reply
 

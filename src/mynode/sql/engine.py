@@ -274,7 +274,7 @@ class SqlEngine:
         """The values that this EXECUTE gives to the parameters. Raises an `SqlError` if they do not fit."""
         tree, source = _prepare_of(prepare), context.transaction
         declared = declared_types(tree)
-        statement = self.parse(tree.text)
+        statement = self._parse_exactly(self.parse(tree.text))
         try:
             with _errors_depend_on_catalog(source):
                 used = self._plan(statement, self.catalog(source), declared, _tree_of(source)).parameter_types

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from base64 import b64decode
+import hmac
+from base64 import b64decode, b64encode
+from hashlib import pbkdf2_hmac
 from typing import Final
 
 import pytest
@@ -65,3 +67,31 @@ def test_malformed_last_messages(last: str) -> None:
     exchange.first(FIRST)
     with pytest.raises(ProtocolViolationError):
         exchange.last(last)
+
+
+@pytest.mark.parametrize(
+    ("password", "prepared"),
+    [
+        ("e\u0301\u00b2", "\u00e92"),
+        ("a\u00adb\u200bc", "ab c"),
+        *((same, same) for same in ("\u00b2\U0001f511", "a\u00a0b\tc", "\u05d0\u00b2", "\u05d0\ufb01\u05d0", "\u00ad")),
+    ],
+)
+def test_passwords_are_prepared_as_libpq_does(password: str, prepared: str) -> None:
+    salted = pbkdf2_hmac("sha256", prepared.encode(), SALT, 1)
+    assert Verifier.of(password, SALT, 1).server_key == hmac.digest(salted, b"Server Key", "sha256")
+
+
+def test_a_verifier_of_an_earlier_release_accepts_its_password() -> None:
+    assert Verifier.of("2\U0001f511", SALT, 1).accepts("\u00b2\U0001f511")
+
+
+def test_channel_binding_cannot_be_removed_or_passed_on() -> None:
+    verifier = Verifier.of("pencil", SALT)
+    with pytest.raises(ProtocolViolationError, match="negotiation"):
+        ServerExchange(verifier, NONCE, b"own").first("y" + FIRST[1:])
+    exchange = ServerExchange(verifier, NONCE, b"own", is_bound=True)
+    exchange.first("p=tls-server-end-point" + FIRST[1:])
+    seen = b64encode(b"p=tls-server-end-point,,another").decode()
+    with pytest.raises(ProtocolViolationError, match="check failed"):
+        exchange.last(f"c={seen},{WITH_NONCE[7:]},{PROOF}")

@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.errors import ProtocolViolationError
+from mynode.postgres.connection import _checked_statements
 from mynode.postgres.requests import (
     Bind,
     CancelKey,
@@ -151,3 +152,23 @@ def test_a_wrong_opening_is_refused(data: bytes) -> None:
     reader.feed(data)
     with pytest.raises(ProtocolViolationError):
         reader.opening()
+
+
+@pytest.mark.parametrize("portion", [1, 7, 1_000])
+def test_a_request_over_the_limit_is_one_error_and_copy_data_has_no_limit(portion: int) -> None:
+    data = framed(b"S") + framed(b"B", b"x" * 200) + framed(b"d", b"y" * 200) + framed(b"S")
+    reader, found = RequestReader(max_bytes=100), []
+    for start in range(0, len(data), portion):
+        reader.feed(data[start : start + portion])
+        found += reader.requests()
+        assert reader.waiting_bytes < 5
+    first, refused, *pieces, last = found
+    assert (first, refused.error.sqlstate, last) == (Sync(), "54000", Sync())
+    assert b"".join(piece.data for piece in pieces) == b"y" * 200
+
+
+def test_statements_of_a_simple_query_keep_the_trace_comment() -> None:
+    parent = f"traceparent='00-{'a' * 32}-{'b' * 16}-01'"
+    for sql in (f"SELECT 1 /*app='x',{parent}*/", f"SELECT 1; /*{parent}*/", f"/*{parent}*/ SELECT 1"):
+        assert [text for _, text in _checked_statements(sql)] == [f"SELECT 1 /*{parent}*/"]
+    assert _checked_statements(f"SELECT $${parent}$$") == [(0, f"SELECT $${parent}$$")]

@@ -98,3 +98,10 @@ def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch:
         assert database.commit(updating)  # It did not read row 2, as a scan of the table would.
     monkeypatch.delattr(engine, "_plan")
     database.execute("UPDATE job SET tries = 5 WHERE id = 2")  # A statement that cannot use it shares its plan.
+
+
+def test_a_last_comment_is_not_a_part_of_the_shape() -> None:
+    plain = shape_of("SELECT a FROM t WHERE b = 'x' ")
+    assert shape_of("SELECT a FROM t WHERE b = 'x' /*traceparent='00-1'*/;") == plain
+    for text in ("SELECT 1 /* a */ + 2", "SELECT 1 /* a /*/", "SELECT '/* a */', 1", "SELECT 1 /* a */ */"):
+        assert shape_of(text) is None

@@ -33,6 +33,8 @@ MAX_CHARS: Final = 20_000
 _MAX_PARAMETERS: Final = 200
 _UNCLEAR: Final = re.compile(r"--|/\*|\\|\$(?!\d)|\0")
 """Comments, escapes and dollar quotes: with them, a quote does not always begin or end a string."""
+_LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
+"""Tracing libraries end each statement with a different comment. It does not belong to the shape."""
 _PIECE: Final = re.compile(
     r"""(["'0-9](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|(?<=[0-9])(?<![\w.$].)[0-9]{0,8}+(?![\w.])))"""
 )
@@ -90,8 +92,12 @@ class Opening(NamedTuple):
 @lru_cache(64)  # The engine asks before a statement, and the statistics after it.
 def shape_of(text: str) -> Shape | None:
     """Split a text at its literals; None if it has none, or if that would take a parser."""
-    if len(text) > MAX_CHARS or _UNCLEAR.search(text):
+    if len(text) > MAX_CHARS:
         return None
+    if (unclear := _UNCLEAR.search(text)) is not None:
+        if _LAST_COMMENT.fullmatch(text, unclear.start()) is None:
+            return None
+        text = text[: unclear.start()]
     pieces = _PIECE.split(text)
     if len(pieces) == 1:
         return None
