@@ -178,8 +178,11 @@ class _Port:
                     context = self._certificates.for_server()
                 elif not self._allows_plain and protocol in _REFUSALS:
                     # Closing with unread bytes would reset the connection and lose the refusal.
-                    await stream.receive_some()
                     await stream.send_all(_REFUSALS[protocol])
+                    await stream.send_eof()
+                    with trio.move_on_after(FIRST_BYTES_TIMEOUT_S):
+                        while await stream.receive_some():
+                            pass
                     return
                 if protocol == GRPC:
                     await self._hand_on(stream, context)
