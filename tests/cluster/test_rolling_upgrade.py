@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,8 @@ pytestmark = pytest.mark.cluster
 
 def older_source(directory: Path) -> Path:
     """The source code of an older commit; skips the test if git does not have it."""
+    if sys.version_info >= (3, 14):
+        pytest.skip("older versions need trio-asyncio, which needs Python below 3.14")
     archive = directory / "older.tar"
     command = ["git", "-C", str(REPOSITORY), "archive", "--output", str(archive), OLDER, "src"]
     try:

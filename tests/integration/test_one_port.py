@@ -15,7 +15,7 @@ from grpclib.health.v1.health_grpc import HealthStub
 from grpclib.health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from mynode.base.address import Address
-from mynode.rpc.bridge import await_in_asyncio, open_bridge
+from mynode.rpc.bridge import as_asyncio, await_in_asyncio, open_bridge
 from mynode.rpc.channel import GrpcTransport
 from tests.support.grpc import serving
 from tests.support.ports import STATUS, ScriptedNode
@@ -63,7 +63,8 @@ async def test_http_answers_what_monitoring_asks(request_line: bytes, answer: by
 async def health(address: Address, service: str) -> int:
     """What gRPC's health service says."""
     async with open_bridge():
-        channel = Channel(address.host, address.port)
+        with as_asyncio():
+            channel = Channel(address.host, address.port)
         try:
             response = await await_in_asyncio(HealthStub(channel).Check(HealthCheckRequest(service=service)))
             return int(response.status)

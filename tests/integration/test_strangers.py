@@ -20,7 +20,7 @@ from mynode.base.errors import ConnectionFailedError, NodeRefusedError
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.raft.messages import TimeoutNow
 from mynode.rpc import guard, http2
-from mynode.rpc.bridge import await_in_asyncio, in_asyncio
+from mynode.rpc.bridge import as_asyncio, await_in_asyncio, in_asyncio
 from mynode.rpc.call import open_channel
 from mynode.rpc.channel import GrpcTransport
 from mynode.rpc.generated.mynode import v1
@@ -256,7 +256,8 @@ class Trap:
 
 async def spring(trap: Trap) -> str:
     """A node takes the trap for node 3; why it goes away."""
-    server = Server([trap], codec=MessageCodec())
+    with as_asyncio():
+        server = Server([trap], codec=MessageCodec())
     await in_asyncio(server.start("127.0.0.1", 0))
     host, port = server._server.sockets[0].getsockname()
     try:

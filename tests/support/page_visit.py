@@ -1,6 +1,6 @@
 """A visit to the console's page: `python -m tests.support.page_visit URL DIRECTORY`. Screenshots go there.
 
-It is a process of its own, because Playwright and trio-asyncio cannot share one.
+It is a process of its own, because Playwright's blocking API runs an event loop of its own.
 """
 
 from __future__ import annotations

@@ -7,7 +7,8 @@
 | asyncio | Trio    | `Crossing`: a queue                                       | 5 µs per wake-up                |
 | either  | either  | a plain call: `send_nowait`, `set_result`, `Event.set`    | nothing                         |
 
-Every callback of asyncio's loop takes about 12 µs under trio-asyncio, so there must be no asyncio task per message.
+Every iteration of asyncio's loop (`loop`) costs a turn of Trio's scheduler, so there must be no asyncio task per
+message.
 """
 
 from __future__ import annotations
@@ -15,16 +16,17 @@ from __future__ import annotations
 import asyncio
 import types
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator
-from contextlib import asynccontextmanager
-from typing import Any, Generic, TypeVar, TypeVarTuple
+from contextlib import asynccontextmanager, suppress
+from contextvars import ContextVar
+from functools import partial
+from typing import Any, Generic, NoReturn, TypeVar, TypeVarTuple
 
 import structlog
 import trio
-import trio_asyncio
 
-from mynode.base.invariant import invariant
+from mynode.base.invariant import invariant, unreachable
 from mynode.base.seldom import Seldom
-from mynode.rpc.internals import find_tasks_of_trio_asyncio
+from mynode.rpc.loop import Running, TrioDrivenLoop
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
@@ -32,30 +34,80 @@ Ts = TypeVarTuple("Ts")
 log = structlog.get_logger(__name__)
 _seldom = Seldom()
 
-find_tasks_of_trio_asyncio()
+
+class _Bridge(TrioDrivenLoop):
+    """The loop of one `open_bridge`, with the Trio tasks that asyncio has started.
+
+    Its tasks are shielded, because the block of `open_bridge` still needs them to clean up after it was cancelled.
+    """
+
+    def __init__(self, nursery: trio.Nursery) -> None:
+        super().__init__()
+        self.nursery = nursery
+        self.token = trio.lowlevel.current_trio_token()
+        self.trio_tasks: set[_TrioTask[Any]] = set()
+        self.has_ended = trio.Event()
+
+    async def run(self) -> None:
+        """Run the loop until `has_ended`, then end all that is left in it, and close it."""
+        try:
+            with trio.CancelScope(shield=True):
+                async with trio.open_nursery() as driver:
+                    driver.start_soon(self.drive)
+                    await self.has_ended.wait()
+                    await await_in_asyncio(self._end_all_tasks())
+                    driver.cancel_scope.cancel()
+        finally:
+            self.close()
+
+    async def _end_all_tasks(self) -> None:
+        await self.wind_down()
+        while self.trio_tasks:
+            for task in self.trio_tasks:
+                task.cancel()
+            await asyncio.wait(self.trio_tasks)
+
+    async def getaddrinfo(self, host: bytes | str | None, port: bytes | str | int | None, **options: int) -> Any:
+        """Resolve a name in one of Trio's threads; a thread of asyncio's that hangs would delay the program's exit."""
+        return await in_trio(partial(trio.socket.getaddrinfo, host, port, **options))
+
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        """Log an error that asyncio only reports, for example if a connection breaks while it is being accepted."""
+        what = context.get("message")
+        left_out = _seldom.due(what)
+        if left_out is not None:
+            log.error("asyncio reports", what=what, exc_info=context.get("exception"), **left_out)
+
+
+_current: ContextVar[_Bridge | None] = ContextVar("bridge", default=None)
+
+
+def _bridge() -> _Bridge:
+    return _current.get() or unreachable("gRPC is used inside `open_bridge`")
 
 
 @asynccontextmanager
 async def open_bridge() -> AsyncIterator[None]:
     """Run asyncio's loop for this Trio task and its children. Does nothing inside another bridge."""
-    if trio_asyncio.current_loop.get() is not None:
+    outer = _current.get()
+    # A thread, or a task in another nursery, can inherit the context of a bridge that it cannot use.
+    if outer is not None and outer.token is trio.lowlevel.current_trio_token() and not outer.has_ended.is_set():
         yield
         return
-    async with trio_asyncio.open_loop() as loop:
-        # By default, trio-asyncio ends the program for errors that asyncio only reports, for example if a connection
-        # breaks while it is being accepted.
-        loop.set_exception_handler(_report)
-        # After each read, trio-asyncio waits for asyncio's callbacks, because a callback that removes its reader later
-        # could be called twice. Transports remove theirs at once, so for them this would only cost 30 µs per frame.
-        loop.synchronize = trio.lowlevel.checkpoint_if_cancelled
-        yield
+    async with trio.open_nursery() as nursery:
+        bridge = _Bridge(nursery)
+        _current.set(bridge)
+        nursery.start_soon(bridge.run)
+        try:
+            yield
+        finally:
+            bridge.has_ended.set()
+            _current.set(outer)
 
 
-def _report(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    what = context.get("message")
-    left_out = _seldom.due(what)
-    if left_out is not None:
-        log.error("asyncio reports", what=what, exc_info=context.get("exception"), **left_out)
+def as_asyncio() -> Running:
+    """A `with` block in a Trio task, for synchronous code that asks asyncio for the loop, as grpclib's classes do."""
+    return Running(_bridge())
 
 
 async def in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -66,17 +118,34 @@ async def in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
     cancels the coroutine.
     """
     try:
-        waits_for = coroutine.send(None)
+        with as_asyncio():
+            waits_for = coroutine.send(None)
     except StopIteration as done:
         result: T = done.value
         return result
     return await await_in_asyncio(_continue(coroutine, waits_for))
 
 
+@trio.lowlevel.enable_ki_protection
 async def await_in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Await a coroutine of asyncio from a Trio task. It is an asyncio task from the start."""
-    result: T = await trio_asyncio.run_aio_coroutine(coroutine)
-    return result
+    """Await a coroutine of asyncio from a Trio task. It is an asyncio task from the start.
+
+    Cancelling the Trio task cancels the asyncio task, and waits for its end.
+    """
+    waiter, task = trio.lowlevel.current_task(), _bridge().create_task(coroutine)
+    raise_cancel: Callable[[], NoReturn] | None = None
+
+    def cancel(raise_it: Callable[[], NoReturn]) -> trio.lowlevel.Abort:
+        nonlocal raise_cancel
+        raise_cancel = raise_it
+        task.cancel()
+        return trio.lowlevel.Abort.FAILED
+
+    task.add_done_callback(lambda _: trio.lowlevel.reschedule(waiter))
+    await trio.lowlevel.wait_task_rescheduled(cancel)
+    if raise_cancel is not None and task.cancelled():
+        raise_cancel()
+    return task.result()
 
 
 async def _continue(coroutine: Coroutine[Any, Any, T], waits_for: object) -> T:
@@ -100,9 +169,36 @@ def _rest(coroutine: Coroutine[Any, Any, T], waits_for: object) -> Generator[obj
 
 
 def in_trio(function: Callable[[*Ts], Awaitable[T]], *args: *Ts) -> asyncio.Future[T]:
-    """Start a Trio task from asyncio, and return a future for its result. Cancelling the future cancels the task."""
-    future: asyncio.Future[T] = trio_asyncio.run_trio(function, *args)
-    return future
+    """Start a Trio task from asyncio, and return a future for its result.
+
+    Cancelling the future cancels the task. As with a task of asyncio, the future is done only when the task has ended.
+    """
+    bridge = _bridge()
+    task: _TrioTask[T] = _TrioTask(bridge)
+    bridge.nursery.start_soon(task.run, partial(function, *args), name=function)
+    return task
+
+
+class _TrioTask(asyncio.Future[T]):
+    def __init__(self, bridge: _Bridge) -> None:
+        super().__init__(loop=bridge)
+        self._scope = trio.CancelScope(shield=True)
+        self._running = bridge.trio_tasks
+        self._running.add(self)
+
+    def cancel(self, msg: object = None) -> bool:
+        self._scope.cancel()
+        return not self.done()
+
+    async def run(self, function: Callable[[], Awaitable[T]]) -> None:
+        try:
+            with self._scope, suppress(asyncio.CancelledError):
+                self.set_result(await function())
+        except Exception as error:
+            self.set_exception(error)
+        finally:
+            self._running.discard(self)
+            super().cancel()  # no effect if it has a result
 
 
 class Crossing(Generic[T]):

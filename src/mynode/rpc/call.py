@@ -23,7 +23,7 @@ from mynode.base.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
-from mynode.rpc.bridge import Crossing, await_in_asyncio, in_asyncio
+from mynode.rpc.bridge import Crossing, as_asyncio, await_in_asyncio, in_asyncio
 from mynode.rpc.direct import buffer_of, send_nowait
 from mynode.rpc.errors import error_of
 from mynode.rpc.generated.mynode.v1 import GreetRequest
@@ -303,7 +303,8 @@ async def open_call(
             if hello is not None and token is not None:
                 proof = await prove(channel, method, hello, address, token, node)
             call = StreamCall(channel, method, address, proof)
-            holder = asyncio.get_running_loop().create_task(call.hold(hello))
+            with as_asyncio():
+                holder = asyncio.create_task(call.hold(hello))
             opened.push_async_callback(_end_task, holder)
             await call.accepted()
         if connecting.cancelled_caught:

@@ -1,7 +1,7 @@
 """Delivers the messages of a stream directly in the callback of the socket that received them.
 
-grpclib wakes an asyncio task twice per message, for its length and for its bytes. Under trio-asyncio that takes 25 to
-40 µs, as long as the rest of the work for a message. Here, the bytes of a stream go to a function that never waits.
+grpclib wakes an asyncio task twice per message, for its length and for its bytes. That takes about as long as the
+rest of the work for a message. Here, the bytes of a stream go to a function that never waits.
 
 A gRPC message consists of a byte that is 1 if it is compressed (which this server does not offer), its length as 4
 bytes, big-endian, and its bytes.

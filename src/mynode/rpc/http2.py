@@ -42,6 +42,7 @@ from mynode.base.limits import (
     MIB,
 )
 from mynode.base.seldom import Seldom
+from mynode.rpc.bridge import as_asyncio
 from mynode.rpc.direct import DirectBuffer, buffer_of, check_size, receive_plain_frames
 from mynode.rpc.internals import Servable, configuration, http2_of, incomplete_bytes
 
@@ -126,7 +127,7 @@ class BoundedConnection(Connection):
     login: tuple[str, str, int] | None = None
     kept_bytes = 0
     hangs_up = False
-    farewell = "the connection was closed"
+    farewell = ""
 
     def keep(self, change: int) -> None:
         """Change `kept_bytes`."""
@@ -152,7 +153,7 @@ class BoundedConnection(Connection):
         Raises `ConnectionResetError` if the other side has closed the connection since it was opened.
         """
         if stream_id is None and self.is_closing():
-            raise ConnectionResetError(self.farewell)
+            raise ConnectionResetError(self.farewell or "the connection was closed")
         return BoundedStream(self, self._connection, self._transport, stream_id=stream_id, wrapper=wrapper)
 
 
@@ -172,7 +173,11 @@ class TolerantProcessor(EventsProcessor):
     def process_connection_terminated(self, event: ConnectionTerminated) -> None:
         if event.additional_data:
             self.connection.farewell = event.additional_data.decode("utf-8", "replace")
-        self.close(reason=self.connection.farewell)
+        self.close()
+
+    def close(self, reason: str = "Connection closed") -> None:
+        """End all calls. The reason that the other side gave wins, even if the socket closes before they notice."""
+        super().close(self.connection.farewell or reason)
 
     def register(self, stream: Stream) -> Callable[[], None]:
         stream_id = cast(int, stream.id)
@@ -417,7 +422,8 @@ class BoundedServer(Server):
         status_details_codec: StatusDetailsCodecBase,
         max_connections: int = MAX_CONNECTIONS,
     ) -> None:
-        super().__init__(handlers, codec=codec, status_details_codec=status_details_codec, config=CONFIGURATION)
+        with as_asyncio():
+            super().__init__(handlers, codec=codec, status_details_codec=status_details_codec, config=CONFIGURATION)
         self.open_connections = OpenConnections(max_connections)
 
     def _protocol_factory(self) -> H2Protocol:
@@ -468,7 +474,8 @@ class BoundedChannel(Channel):
     ) -> None:
         self.metadata = metadata or {}
         config = replace(CONFIGURATION, ssl_target_name_override=server_name)
-        super().__init__(host, port, codec=codec, ssl=context, config=config)
+        with as_asyncio():
+            super().__init__(host, port, codec=codec, ssl=context, config=config)
 
     def _protocol_factory(self) -> H2Protocol:
         return BoundedProtocol(super()._protocol_factory(), OpenConnections())

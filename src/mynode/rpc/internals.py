@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final, Protocol
 
-import grpclib.utils
 from grpclib.client import Channel
 from grpclib.client import Stream as ClientCall
 from grpclib.config import Configuration
@@ -28,19 +27,9 @@ PRIVATE: Final = {
     ClientCall: ("_stream",),
     FrameBuffer: ("_data", "_headers_buffer"),
     Configuration: ("_keepalive_time",),
-    grpclib.utils: ("_current_task",),
 }
-"""The private attributes by class or module. `BoundedServer` and `BoundedChannel` override `_protocol_factory`."""
+"""The private attributes by class. `BoundedServer` and `BoundedChannel` override `_protocol_factory`."""
 _OPEN: Final = StreamState.OPEN
-
-
-def find_tasks_of_trio_asyncio() -> None:
-    """Make grpclib use the current version of `asyncio.current_task`.
-
-    trio-asyncio replaces that function, and from Python 3.12 on only its version works with its loop. grpclib may have
-    imported the original one before that.
-    """
-    grpclib.utils._current_task = asyncio.current_task
 
 
 class Servable(Protocol):

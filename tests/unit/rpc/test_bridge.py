@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import AsyncIterator
 
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.rpc.bridge import Crossing, await_in_asyncio, in_asyncio, in_trio, open_bridge
+from mynode.rpc.bridge import Crossing, as_asyncio, await_in_asyncio, in_asyncio, in_trio, open_bridge
 
 
 @pytest.fixture
 async def bridge() -> AsyncIterator[None]:
     async with open_bridge():
         yield
+
+
+def running_loop() -> asyncio.AbstractEventLoop:
+    with as_asyncio():
+        return asyncio.get_running_loop()
 
 
 async def test_a_coroutine_that_need_not_wait_runs_in_place(bridge: None) -> None:
@@ -103,15 +109,90 @@ async def test_an_exception_that_asyncio_only_reports_ends_nothing(bridge: None)
         reached.set()
         raise RuntimeError("in a callback")
 
-    asyncio.get_running_loop().call_soon(fail)
+    running_loop().call_soon(fail)
     await reached.wait()
     await wait_all_tasks_blocked()
 
 
 async def test_a_bridge_inside_a_bridge_is_the_same(bridge: None) -> None:
-    loop = asyncio.get_running_loop()
+    loop = running_loop()
     async with open_bridge():
-        assert asyncio.get_running_loop() is loop
+        assert running_loop() is loop
+
+
+async def test_another_thread_gets_its_own_bridge(bridge: None) -> None:
+    async def own_loop() -> asyncio.AbstractEventLoop:
+        async with open_bridge():
+            await await_in_asyncio(asyncio.sleep(0))
+            return running_loop()
+
+    assert await trio.to_thread.run_sync(trio.run, own_loop) is not running_loop()
+
+
+async def test_the_program_can_use_asyncio_beside_a_bridge(bridge: None) -> None:
+    await await_in_asyncio(asyncio.sleep(0))
+    with pytest.raises(RuntimeError, match="no running event loop"):
+        asyncio.get_running_loop()
+    assert asyncio.run(asyncio.sleep(0, "own loop")) == "own loop"
+    assert await await_in_asyncio(asyncio.sleep(0, "bridge")) == "bridge"
+
+
+def test_a_bridge_works_in_a_guest_of_the_programs_loop() -> None:
+    async def guest() -> asyncio.AbstractEventLoop:
+        async with open_bridge():
+            await await_in_asyncio(asyncio.sleep(0))
+        return asyncio.get_running_loop()
+
+    async def host() -> None:
+        loop = asyncio.get_running_loop()
+        done = loop.create_future()
+        trio.lowlevel.start_guest_run(
+            guest, run_sync_soon_threadsafe=loop.call_soon_threadsafe, done_callback=done.set_result
+        )
+        assert (await done).unwrap() is loop
+
+    asyncio.run(host())
+
+
+async def test_timers_follow_trios_clock(autojump_clock: object, bridge: None) -> None:
+    rung: list[float] = []
+    start = trio.current_time()
+    for delay in (100, 3):
+        running_loop().call_later(delay, lambda: rung.append(trio.current_time() - start))
+        await trio.sleep(1)
+    await trio.sleep(200)
+    assert rung == [4, 100]
+
+
+async def test_a_cancelled_block_can_still_clean_up_over_the_bridge() -> None:
+    results = []
+
+    async def there_and_back() -> None:
+        results.append(await in_trio(trio.to_thread.run_sync, lambda: "done"))
+
+    with trio.CancelScope() as scope:
+        async with open_bridge():
+            scope.cancel()
+            with trio.CancelScope(shield=True):
+                await await_in_asyncio(there_and_back())
+    assert results == ["done"]
+
+
+async def test_a_bridge_leaves_no_task_and_no_connection_behind() -> None:
+    here, there = socket.socketpair()
+    with there:
+        async with open_bridge():
+            loop = running_loop()
+            await await_in_asyncio(loop.connect_accepted_socket(asyncio.Protocol, here))
+            left = [loop.create_task(asyncio.sleep(1000)), in_trio(trio.sleep_forever)]
+        assert all(each.cancelled() for each in left)
+        assert loop.is_closed()
+        assert there.recv(1) == b""
+
+
+async def test_names_are_resolved(bridge: None) -> None:
+    found = await await_in_asyncio(running_loop().getaddrinfo("localhost", 80, family=socket.AF_INET))
+    assert found[0][4] == ("127.0.0.1", 80)
 
 
 # --- Crossing --------------------------------------------------------------------------------------------------------

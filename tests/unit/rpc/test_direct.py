@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
 from mynode.rpc import direct
-from mynode.rpc.bridge import in_asyncio, open_bridge
+from mynode.rpc.bridge import as_asyncio, in_asyncio, open_bridge
 from mynode.rpc.direct import PREFIX, DirectBuffer
 
 
@@ -27,7 +27,8 @@ def all_is_acknowledged_at_once() -> Iterator[None]:
 @pytest.fixture
 async def bridge() -> AsyncIterator[None]:
     async with open_bridge():
-        yield
+        with as_asyncio():
+            yield
 
 
 class Received:

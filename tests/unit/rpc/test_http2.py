@@ -17,7 +17,7 @@ from h2.events import ConnectionTerminated, PingReceived, StreamReset
 
 from mynode.base.limits import FIRST_MESSAGE_TIMEOUT_S, KEEPALIVE_S, MAX_UNSENT_BYTES
 from mynode.rpc import http2
-from mynode.rpc.bridge import open_bridge
+from mynode.rpc.bridge import as_asyncio, open_bridge
 from mynode.rpc.http2 import CALL_BYTES, HTTP2_FRAME_BYTES, WINDOW_BYTES, BoundedProtocol, BoundedServer
 from mynode.rpc.protobuf import ErrorDetailCodec, MessageCodec
 
@@ -109,8 +109,9 @@ class Side:
 @pytest.fixture
 async def side() -> AsyncIterator[Side]:
     async with open_bridge():
-        side = Side()
-        yield side
+        with as_asyncio():
+            side = Side()
+            yield side
         if side.is_open:
             side.protocol.abort()
 

@@ -1,0 +1,161 @@
+"""An asyncio event loop that Trio drives, so that grpclib runs in the node's one thread.
+
+It is the standard library's selector loop, with its transports, TLS and timers, but it never blocks. Trio waits for it,
+and runs one iteration whenever it has work:
+
+| work                   | how Trio notices                                                        |
+|------------------------|-------------------------------------------------------------------------|
+| a socket is ready      | the selector (epoll or kqueue) is itself a descriptor, and is readable  |
+| a callback or a timer  | `call_soon` and `call_at` move the deadline of a sleeping task          |
+
+The loop is asyncio's "running loop" only while its own code runs. Nothing global is set or patched, so the program
+around it can use asyncio as it likes, even in the same thread. A thread of its own would be simpler, but every message
+would then cross between threads, and wait for the interpreter's lock.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import selectors
+import sys
+from collections import deque
+from collections.abc import Callable, Mapping
+from contextvars import Context
+from typing import TypeVarTuple
+
+import trio
+
+from mynode.base.forks import keep_from_children
+
+Ts = TypeVarTuple("Ts")
+
+
+class _PollingSelector(selectors.DefaultSelector):
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        return super().select(0)
+
+    def fileno(self) -> int:
+        return -1 if self.get_map() is None else super().fileno()
+
+
+class Running:
+    """A `with` block in which `loop` is asyncio's running loop. The block must not wait for Trio."""
+
+    __slots__ = ("_loop", "_outer")
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+
+    def __enter__(self) -> None:
+        self._outer = _get_running_loop(), _tell_trio_asyncio(self._loop)
+        asyncio._set_running_loop(self._loop)
+
+    def __exit__(self, *_: object) -> None:
+        asyncio._set_running_loop(self._outer[0])
+        _tell_trio_asyncio(self._outer[1])
+
+
+_get_running_loop: Callable[[], asyncio.AbstractEventLoop | None] = sys.modules["_asyncio"]._get_running_loop
+"""The original function, even if trio-asyncio has replaced the one in `asyncio`."""
+
+
+def _tell_trio_asyncio(loop: object) -> object:
+    """In a program that has imported trio-asyncio, asyncio asks that library for the loop. Returns its previous one."""
+    variable = getattr(sys.modules.get("trio_asyncio"), "current_loop", None)
+    if variable is None:
+        return None
+    previous = variable.get()
+    variable.set(loop)
+    return previous
+
+
+class TrioDrivenLoop(asyncio.SelectorEventLoop):
+    """The loop; it works while `drive` runs. Its time is Trio's, so a test's virtual clock applies to it too."""
+
+    # The private parts of the base class that are used here. The tests of the bridge fail if one of them changes.
+    _ready: deque[asyncio.Handle]
+    _scheduled: list[asyncio.TimerHandle]
+    _transports: Mapping[int, asyncio.Transport]
+    _run_once: Callable[[], None]
+
+    def __init__(self) -> None:
+        self._clock = trio.lowlevel.current_clock()
+        self._sleep = trio.CancelScope()
+        self._sockets = _PollingSelector()
+        self._is_driven = False
+        keep_from_children(self._sockets)
+        super().__init__(self._sockets)
+
+    async def drive(self) -> None:
+        """Run callbacks until cancelled."""
+        self._is_driven = True
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._serve_sockets)
+                nursery.start_soon(self._serve_callbacks)
+        finally:
+            self._is_driven = False
+
+    async def wind_down(self) -> None:
+        """In asyncio: cancel all other tasks and wait for them, then close the connections that are still open."""
+        while tasks := asyncio.all_tasks(self) - {asyncio.current_task(self)}:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+        await self._run_out_of_callbacks()
+        for transport in list(self._transports.values()):
+            if transport.get_protocol() is not None:
+                transport.abort()
+        await self._run_out_of_callbacks()
+
+    async def _run_out_of_callbacks(self) -> None:
+        while self._ready:  # noqa: ASYNC110 - it gives the other callbacks their turns
+            await asyncio.sleep(0)
+
+    # Ctrl-C must not interrupt asyncio within a callback; Trio raises it in the program's main task instead.
+    @trio.lowlevel.enable_ki_protection
+    async def _serve_sockets(self) -> None:
+        descriptor = self._sockets.fileno()
+        while True:
+            await trio.lowlevel.wait_readable(descriptor)
+            with Running(self):
+                self._run_once()
+
+    @trio.lowlevel.enable_ki_protection
+    async def _serve_callbacks(self) -> None:
+        while True:
+            if self._ready:
+                await trio.lowlevel.checkpoint()
+            else:
+                with trio.move_on_at(self._scheduled[0].when() if self._scheduled else math.inf) as self._sleep:
+                    await trio.sleep_forever()
+            with Running(self):
+                self._run_once()
+
+    # --- what differs from the base class ----------------------------------------------------------------------------
+
+    def time(self) -> float:
+        """Trio's time."""
+        return self._clock.current_time()
+
+    def is_running(self) -> bool:
+        """Whether `drive` runs."""
+        return self._is_driven
+
+    def call_soon(
+        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> asyncio.Handle:
+        """Schedule a callback, and wake the task that runs it."""
+        handle = super().call_soon(callback, *args, context=context)
+        self._sleep.cancel()
+        return handle
+
+    def call_at(
+        self, when: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> asyncio.TimerHandle:
+        """Set a timer, and have the task that runs it wake up in time."""
+        handle = super().call_at(when, callback, *args, context=context)
+        if when < self._sleep.deadline:
+            self._sleep.deadline = when
+        return handle
