@@ -38,6 +38,7 @@ import re
 import sys
 import tomllib
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal, TypeAlias, get_args, get_origin
 
@@ -65,7 +66,7 @@ def _members(value: object) -> dict[NodeId, Address]:
     for text, address in pairs:
         if not address:
             raise ValueError(f'"{text}" is not ID=HOST:PORT')
-        number = msgspec.convert(str(text).strip(), _NodeNumber, strict=False)
+        number = msgspec.convert(_number(str(text)), _NodeNumber, strict=False)
         if number in members:
             raise ValueError(f"node {number} is listed twice")
         members[number] = _address(address)
@@ -186,7 +187,20 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
 def _typed(value: object, type_: object) -> object:
     if get_origin(type_) is Literal and value not in get_args(type_):
         raise ValueError(f"choose one of {', '.join(get_args(type_))}")
-    return msgspec.convert(_TRUTH.get(str(value).lower(), value) if type_ is bool else value, type_, strict=False)
+    if type_ is bool:
+        value = _TRUTH.get(str(value).lower(), value)
+    elif get_args(type_)[:1] in ((int,), (float,)):
+        value = _number(value)
+    return msgspec.convert(value, type_, strict=False)
+
+
+def _number(value: object) -> object:
+    """A text such as `01`, `+1`, `1_000` or `.5` as a number; msgspec knows only JSON's syntax. Other values stay."""
+    if isinstance(value, str):
+        for read in (int, float):
+            with suppress(ValueError):
+                return read(value)
+    return value
 
 
 def load_config(path: Path | None) -> NodeConfig:

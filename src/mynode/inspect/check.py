@@ -20,6 +20,7 @@ from mynode.storage.incoming_snapshot import INSTALL_NAME, is_part
 from mynode.storage.pages.check import CheckpointSizes, check_pages
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import FILE_NAME, META_PAGES, PAGE_BYTES
+from mynode.storage.raft_log.format import PREVIOUS_FORMAT
 from mynode.storage.raft_log.recovery import Recovered, recover
 
 index_expressions.install()
@@ -73,6 +74,8 @@ def check_disk(disk: Disk) -> DirectoryCheck:
             result.problems.append("the raft log is missing")
         if log is not None and log.is_torn:
             result.notes.append("the raft log ends with a write that a crash interrupted; it was never acknowledged")
+        if log is not None and log.index.segments[-1].format == PREVIOUS_FORMAT:
+            result.notes.append("an earlier version wrote these files; the node converts them when it starts")
     result.notes += [f"{name}: a partly received snapshot" for name in disk.list() if is_part(name)]
     if INSTALL_NAME in disk.list():
         result.notes.append(f"{INSTALL_NAME}: a snapshot that will replace tree and log at the next start")

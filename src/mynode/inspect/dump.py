@@ -32,8 +32,9 @@ from mynode.storage.nodes import Location, Node
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import FILE_NAME, Meta, page_of
 from mynode.storage.pages.page_file import PageFile
-from mynode.storage.raft_log.format import decode_entry
+from mynode.storage.raft_log.format import PREVIOUS_FORMAT, decode_entry
 from mynode.storage.raft_log.recovery import Recovered, recover
+from mynode.upgrade.directory import converted_entry
 
 _WIDEST = 200
 """Lines are truncated to this many characters."""
@@ -123,9 +124,13 @@ def _dump_log(disk: Disk, log: Recovered, entries: int) -> Iterator[str]:
         offset, length = segment.offsets[at], segment.lengths[at]
         file = disk.open(segment.name)
         try:
-            entry = decode_entry(file.read(offset, length), 0, length, offset, segment.salt, segment.name)
+            entry = decode_entry(
+                file.read(offset, length), 0, length, offset, segment.salt, segment.name, segment.format
+            )
         finally:
             file.close()
+        if segment.format == PREVIOUS_FORMAT:
+            entry = converted_entry(entry)
         yield f"  {segment.name} at {offset}: {_describe_entry(entry)}"
 
 

@@ -17,6 +17,7 @@ from mynode.storage.incoming_snapshot import finish_install
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.raft_log import RaftLog
+from mynode.storage.raft_log.recovery import has_previous_format
 
 
 class NodeFiles(Frozen):
@@ -41,6 +42,8 @@ class NodeFiles(Frozen):
     ) -> NodeFiles:
         """Open both files, or create them. If a crash interrupted the installation of a snapshot, complete it.
 
+        Files of the previous format are converted first.
+
         Args:
             cache_bytes: as for `PageEngine.open`.
 
@@ -48,6 +51,10 @@ class NodeFiles(Frozen):
             CorruptionError: a file is damaged, or the log does not continue where the tree ends.
             DiskError: the disk failed or is full.
         """
+        if has_previous_format(disk):
+            from mynode.upgrade.directory import upgrade_directory  # only now, because it runs once in a node's life
+
+            upgrade_directory(disk)
         raft_log = RaftLog.open(disk, segment_bytes=segment_bytes)
         finish_install(disk, raft_log)
         engine = PageEngine.open(disk, cache_bytes=cache_bytes)

@@ -214,6 +214,10 @@ AGGREGATES: Final = (
         )
     ),
     Aggregate("sum", NUMERIC, NUMERIC, None, _sum_numerics, _same, nullable=True, merge=_merging(_sum_numerics)),
+    # For views from the time when the sum of BIGINTs was a BIGINT (`mynode.upgrade.wide_numbers`).
+    Aggregate("same_type_sum", BIGINT, BIGINT, None, _sum_integers, _finish_integers, nullable=True),
+    Aggregate("same_type_sum", NUMERIC, NUMERIC, None, _sum_numerics, _same, nullable=True),
+    Aggregate("same_type_sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True),
     Aggregate("sum", REAL, REAL, None, _sum_reals, _finish_reals, nullable=True),
     Aggregate("sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True),
     *(

@@ -96,9 +96,11 @@ class PageEngine:
         return engine
 
     @classmethod
-    def open_read_only(cls, disk: Disk, *, cache_bytes: int = limits.PAGE_CACHE_BYTES) -> PageEngine:
+    def open_read_only(
+        cls, disk: Disk, *, cache_bytes: int = limits.PAGE_CACHE_BYTES, name: str = FILE_NAME
+    ) -> PageEngine:
         """Open an existing page file to read its tree; writes nothing. Raises the same errors as `open`."""
-        file = PageFile(disk.open(FILE_NAME))
+        file = PageFile(disk.open(name))
         meta = file.newest_meta()
         older = next((other for other in file.metas() if isinstance(other, Meta) and other != meta), None)
         return cls(file, meta, older, cache_bytes)
@@ -161,8 +163,8 @@ class PageEngine:
         self._applied = applied
         self.unwritten_bytes += written_bytes
 
-    def begin_checkpoint(self) -> PageCheckpoint | None:
-        """Begin to make the newest tree durable; None if it is durable already.
+    def begin_checkpoint(self, *, force: bool = False) -> PageCheckpoint | None:
+        """Begin to make the newest tree durable; None if it is durable already, unless `force` is set.
 
         The caller carries the checkpoint out. Only one can run at a time.
 
@@ -171,7 +173,7 @@ class PageEngine:
         """
         self._file.check_usable()
         invariant(not self._is_checkpointing, "one checkpoint at a time")
-        if self._applied.index == self._meta.applied.index:
+        if self._applied.index == self._meta.applied.index and not force:
             return None
         self._is_checkpointing = True
         self.unwritten_bytes = 0
@@ -192,9 +194,9 @@ class PageEngine:
             on_end=self._end_checkpoint,
         )
 
-    def checkpoint(self) -> None:
+    def checkpoint(self, *, force: bool = False) -> None:
         """Make the newest tree durable now. Raises the same errors as `PageCheckpoint.commit`."""
-        checkpoint = self.begin_checkpoint()
+        checkpoint = self.begin_checkpoint(force=force)
         if checkpoint is not None:
             checkpoint.commit()
 

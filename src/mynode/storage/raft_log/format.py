@@ -90,8 +90,12 @@ from mynode.raft.effects import HardState
 from mynode.raft.messages import Entry, EntryKind
 
 FORMAT_VERSION: Final = 3
+PREVIOUS_FORMAT: Final = 2
+"""Its entries have no time. It can be read, but a node converts it before it appends (`mynode.upgrade`)."""
 FILE_PREFIX: Final = "raft-"
 FILE_SUFFIX: Final = ".log"
+NEW_SUFFIX: Final = ".new"
+"""Marks a segment that is still being created. If a crash leaves such a file behind, the next start deletes it."""
 
 _SEGMENT_MAGIC: Final = b"MYNRLOG\0"
 _BATCH_MAGIC: Final = b"RBAT"
@@ -103,6 +107,7 @@ _HEADER: Final = struct.Struct("<IQQQQIB")
 _HARD_STATE: Final = struct.Struct("<IBQI")
 _CUT: Final = struct.Struct("<IBQQ")
 _ENTRY: Final = struct.Struct("<IBBBQQQ")
+_TIMELESS_ENTRY: Final = struct.Struct("<IBBBQQ")
 """Records without their crc: length, type and the fixed part of the body."""
 
 _TYPE_HARD_STATE: Final = 1
@@ -115,7 +120,7 @@ SEAL_BYTES: Final = 8
 _CRC_BYTES: Final = 4
 _TYPE_OFFSET: Final = 8
 _LENGTH_AND_TYPE_BYTES: Final = 5
-_ENTRY_FIXED_BYTES: Final = _CRC_BYTES + _ENTRY.size
+_ENTRY_FIXED_BYTES: Final = _CRC_BYTES + _TIMELESS_ENTRY.size
 _MASK: Final = 0xFFFF_FFFF
 
 _KINDS: Final = {int(kind): kind for kind in EntryKind}
@@ -130,6 +135,7 @@ class SegmentHeader(Frozen):
     hard_state: HardState
     begins_anew: bool
     salt: int
+    format: int = FORMAT_VERSION
 
 
 class Cut(Frozen):
@@ -197,12 +203,12 @@ def decode_header(data: bytes, sequence: int) -> SegmentHeader:
     if google_crc32c.value(fields) != salt:
         raise CorruptionError("the segment header's checksum is wrong", file=file, offset=0)
     version, found, first_index, term_before, term, voted_for, begins_anew = _HEADER.unpack(fields)
-    if version != FORMAT_VERSION:
+    if version not in (PREVIOUS_FORMAT, FORMAT_VERSION):
         raise CorruptionError.of_other_version(version, FORMAT_VERSION, file=file)
     if found != sequence:
         raise CorruptionError(f"the file holds segment {found}", file=file, offset=0)
     hard_state = HardState(term, voted_for or None)
-    return SegmentHeader(sequence, first_index, term_before, hard_state, bool(begins_anew), salt)
+    return SegmentHeader(sequence, first_index, term_before, hard_state, bool(begins_anew), salt, version)
 
 
 # --- batches --------------------------------------------------------------------------------------------------------
@@ -299,7 +305,7 @@ def decode_batch(data: bytes, offset: int, end: int, file: str) -> list[Change]:
     offset += BATCH_HEAD_BYTES
     while offset < end:
         if offset + _ENTRY_FIXED_BYTES <= end and data[offset + _TYPE_OFFSET] == _TYPE_ENTRY:
-            length, _, kind, _, entry_term, index, _ = _ENTRY.unpack_from(data, offset + _CRC_BYTES)
+            length, _, kind, _, entry_term, index = _TIMELESS_ENTRY.unpack_from(data, offset + _CRC_BYTES)
             if block is None or index != block.first + len(block.offsets):
                 block, term = EntryBlock(index), -1
                 changes.append(block)
@@ -333,7 +339,9 @@ def _decode_small_record(data: bytes, offset: int, end: int, file: str) -> tuple
     raise CorruptionError("the record's type is unknown", file=file, offset=offset)
 
 
-def decode_entry(data: bytes, start: int, length: int, offset: int, salt: int, file: str) -> Entry:
+def decode_entry(
+    data: bytes, start: int, length: int, offset: int, salt: int, file: str, format_: int = FORMAT_VERSION
+) -> Entry:
     """The entry whose record, of `length` bytes, is at `offset` of a segment and at `start` of `data`.
 
     Raises:
@@ -342,6 +350,8 @@ def decode_entry(data: bytes, start: int, length: int, offset: int, salt: int, f
     record = data[start + _CRC_BYTES : start + length]
     if google_crc32c.extend((salt + offset) & _MASK, record) != _U32.unpack_from(data, start)[0]:
         raise CorruptionError("an entry's checksum is wrong", file=file, offset=offset)
+    if format_ == PREVIOUS_FORMAT:
+        record = record[: _TIMELESS_ENTRY.size] + bytes(8) + record[_TIMELESS_ENTRY.size :]
     _, _, kind, id_length, term, index, time_ms = _ENTRY.unpack_from(record)
     body = _ENTRY.size + id_length
     return Entry(term, index, _KINDS[kind], record[_ENTRY.size : body], record[body:], time_ms)

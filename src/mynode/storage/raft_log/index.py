@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from mynode.base.ids import LogIndex, Term
 from mynode.base.invariant import invariant
-from mynode.storage.raft_log.format import Cut, EntryBlock
+from mynode.storage.raft_log.format import FORMAT_VERSION, Cut, EntryBlock
 
 
 @dataclass(slots=True)
@@ -24,6 +24,7 @@ class SegmentIndex:
     salt: int
     first: LogIndex
     size_bytes: int
+    format: int = FORMAT_VERSION
     offsets: array[int] = field(default_factory=lambda: array("Q"))
     lengths: array[int] = field(default_factory=lambda: array("I"))
 

@@ -14,7 +14,9 @@ from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry
 from mynode.storage.raft_log.format import (
     FILE_PREFIX,
+    FORMAT_VERSION,
     HEADER_BYTES,
+    NEW_SUFFIX,
     SEAL_BYTES,
     BatchEncoder,
     Change,
@@ -26,9 +28,6 @@ from mynode.storage.raft_log.format import (
 )
 from mynode.storage.raft_log.index import LogIndexTable, SegmentIndex
 from mynode.storage.raft_log.recovery import Recovered, recover
-
-_NEW_SUFFIX = ".new"
-"""Marks a segment that is still being created. If a crash leaves such a file behind, the next start deletes it."""
 
 
 class RaftLog:
@@ -77,7 +76,7 @@ class RaftLog:
             DiskError: the disk failed or is full.
         """
         recovered = recover(disk)
-        leftovers = [name for name in disk.list() if name.startswith(FILE_PREFIX) and name.endswith(_NEW_SUFFIX)]
+        leftovers = [name for name in disk.list() if name.startswith(FILE_PREFIX) and name.endswith(NEW_SUFFIX)]
         for name in leftovers:
             disk.delete(name)
         if recovered is None:
@@ -85,6 +84,7 @@ class RaftLog:
             file, segment = _create_segment(disk, 1, 1, 0, hard_state)
             return cls(disk, file, LogIndexTable(segment, 0), hard_state, segment_bytes)
         newest = recovered.index.segments[-1]
+        invariant(newest.format == FORMAT_VERSION, "an old log is converted before it is opened")
         file = disk.open(newest.name)
         _make_durable(file, newest, recovered)
         disk.sync_directory()
@@ -385,13 +385,13 @@ def _create_segment(
     """Create a segment durably. It gets its name only when it is complete, so the call can be repeated after errors."""
     data, header = encode_header(sequence, first_index, term_before, hard_state, begins_anew=begins_anew)
     name = segment_name(sequence)
-    file = disk.create(name + _NEW_SUFFIX)
+    file = disk.create(name + NEW_SUFFIX)
     try:
         file.write(0, data)
         file.sync()
     finally:
         file.close()
-    disk.rename(name + _NEW_SUFFIX, name)
+    disk.rename(name + NEW_SUFFIX, name)
     disk.sync_directory()
     return disk.open(name), SegmentIndex(name, sequence, header.salt, first_index, size_bytes=len(data))
 

@@ -10,6 +10,7 @@ from mynode.base.ids import LogIndex
 from mynode.raft.effects import HardState
 from mynode.storage.raft_log.format import (
     HEADER_BYTES,
+    PREVIOUS_FORMAT,
     SEAL_BYTES,
     Change,
     Cut,
@@ -32,7 +33,7 @@ def recover(disk: Disk) -> Recovered | None:
     Raises:
         CorruptionError: something that was durable is damaged or missing.
     """
-    sequences = sorted(found for name in disk.list() if (found := segment_sequence(name)) is not None)
+    sequences = _sequences(disk)
     if not sequences:
         return None
     begin = _newest_beginning(disk, sequences)
@@ -55,14 +56,27 @@ def recover(disk: Disk) -> Recovered | None:
 def _newest_beginning(disk: Disk, sequences: list[int]) -> int:
     """Where in `sequences` the log begins: at the newest segment that begins anew, else at the first."""
     for number in range(len(sequences) - 1, 0, -1):
-        file = disk.open(segment_name(sequences[number]))
-        try:
-            head = file.read(0, HEADER_BYTES)
-        finally:
-            file.close()
-        if decode_header(head, sequences[number]).begins_anew:
+        if _read_header(disk, sequences[number]).begins_anew:
             return number
     return 0
+
+
+def has_previous_format(disk: Disk) -> bool:
+    """Whether the newest segment has the previous format. Raises `CorruptionError` if its header is damaged."""
+    sequences = _sequences(disk)
+    return bool(sequences) and _read_header(disk, sequences[-1]).format == PREVIOUS_FORMAT
+
+
+def _sequences(disk: Disk) -> list[int]:
+    return sorted(found for name in disk.list() if (found := segment_sequence(name)) is not None)
+
+
+def _read_header(disk: Disk, sequence: int) -> SegmentHeader:
+    file = disk.open(segment_name(sequence))
+    try:
+        return decode_header(file.read(0, HEADER_BYTES), sequence)
+    finally:
+        file.close()
 
 
 def _read_file(disk: Disk, name: str) -> bytes:
@@ -156,5 +170,5 @@ class Recovered:
 
 def _segment_index(header: SegmentHeader) -> SegmentIndex:
     return SegmentIndex(
-        segment_name(header.sequence), header.sequence, header.salt, header.first_index, size_bytes=HEADER_BYTES
+        segment_name(header.sequence), header.sequence, header.salt, header.first_index, HEADER_BYTES, header.format
     )
