@@ -1,4 +1,4 @@
-"""A cluster of an older version is upgraded node by node, and works all the time."""
+"""A cluster of the last release is upgraded node by node, and works all the time."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing.cluster import NodeProcess, open_node, real_cluster
 from mynode.trio import connect
 
-OLDER = "724e395"
+OLDER = "d7b95e6"
 REPOSITORY = Path(mynode.__file__).parents[2]
 
 pytestmark = pytest.mark.cluster

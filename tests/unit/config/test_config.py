@@ -25,6 +25,16 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
+def test_numbers_may_be_written_as_in_python() -> None:
+    required = {"cluster_id": "007", "listen": "127.0.0.1:1", "data_dir": "d", "members": "01=a:1, +2=b:1"}
+    config = NodeConfig.of({**required, "node_id": "01", "tick_ms": " 1_000", "view_timeout_s": ".5"})
+    assert (config.cluster_id, config.node_id, config.tick_ms, config.view_timeout_s) == ("007", 1, 1000, 0.5)
+    assert list(config.members) == [1, 2]
+    for wrong in ("1.5", "nan", "0x1"):
+        with pytest.raises(ValueError, match="node_id"):
+            NodeConfig.of({**required, "node_id": wrong})
+
+
 def test_a_file_with_what_is_required(file: Path) -> None:
     config = load_config(file)
     assert config.node_id == 1

@@ -1,0 +1,123 @@
+"""The files that each release has written open whole. tools/store_release.py makes them, and says what they contain."""
+
+from __future__ import annotations
+
+import tarfile
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+import trio
+
+from mynode.base.disk_real import RealDisk
+from mynode.base.errors import DiskError
+from mynode.cluster.restore import restore
+from mynode.inspect.check import run_check
+from mynode.inspect.dump import run_dump
+from mynode.inspect.repair import run_repair
+from mynode.machine.machine import Machine
+from mynode.mvcc import keyspace
+from mynode.node.files import NodeFiles
+from tests.support.launched import launched
+from tests.support.release_scripts import answers
+
+HERE = Path(__file__).parent
+RELEASES = sorted(path.parent.name for path in HERE.glob("*/files.tar.xz"))
+WITH_BACKUPS = [release for release in RELEASES if release != "306218a"]
+
+
+def unpacked(release: str, name: str, directory: Path) -> Path:
+    with tarfile.open(HERE / release / "files.tar.xz") as archive:
+        for member in archive:
+            if member.isfile() and member.name.split("/")[0] == name:
+                (directory / member.name).parent.mkdir(parents=True, exist_ok=True)
+                (directory / member.name).write_bytes(archive.extractfile(member).read())
+    return directory / name
+
+
+def assert_answers(release: str, target: str) -> None:
+    with answers(target, HERE / release / "questions.sql") as found:
+        assert found.splitlines() == (HERE / release / "answers.sql").read_text("utf-8").splitlines()
+
+
+def contents(directory: Path) -> dict[bytes, tuple[int, bytes]]:
+    """The catalog, rows, indexes and counters of a node, with their versions, after its whole log."""
+    with closing(NodeFiles.open(RealDisk(directory), "")) as files:
+        machine, log = Machine(files.engine), files.raft_log
+        while entries := log.read(machine.applied_index + 1, log.last_index, 2**20):
+            machine.apply(entries)
+        return {key: record for key, record in machine.view().tree.scan(b"", keyspace.MACHINE) if record[1] is not None}
+
+
+def without_versions(directory: Path) -> dict[bytes, bytes]:
+    return {key: value for key, (_, value) in contents(directory).items() if not key.startswith(keyspace.GARBAGE)}
+
+
+def test_the_releases() -> None:
+    assert {"306218a", "d7b95e6"} <= set(RELEASES)
+
+
+@pytest.mark.parametrize("name", ["embedded-stopped", "embedded-killed"])
+@pytest.mark.parametrize("release", RELEASES)
+def test_an_embedded_database(release: str, name: str, tmp_path: Path) -> None:
+    directory = unpacked(release, name, tmp_path)
+    assert_answers(release, f"file:{directory}")
+    assert run_check(directory) == 0
+
+
+@pytest.mark.cluster
+async def test_a_killed_cluster_of_the_oldest_release(tmp_path: Path) -> None:
+    release = "306218a"
+    async with launched(unpacked(release, "cluster-killed", tmp_path)) as launcher:
+        await launcher.hear("MyNode is ready")
+        # Node 3 has missed entries, so it answers only after the others have sent them.
+        await trio.to_thread.run_sync(assert_answers, release, str(launcher.addresses[2]))
+        launcher.process.terminate()
+        assert await launcher.end() == 0
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_nodes_agree_however_far_their_checkpoints_had_come(release: str, tmp_path: Path) -> None:
+    killed, stopped = (unpacked(release, name, tmp_path) for name in ("cluster-killed", "cluster-stopped"))
+    first, *others = map(contents, (killed / "node-1", killed / "node-2", *sorted(stopped.glob("node-*"))))
+    assert len(first) > 100
+    assert others == [first] * 4
+    assert run_check(stopped) == 0
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_tools_read_the_files_and_leave_them_alone(
+    release: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    directory = unpacked(release, "cluster-killed", tmp_path)
+    before = {path: path.read_bytes() for path in directory.glob("*/*")}
+    assert (run_check(directory), run_repair(directory), run_dump(directory, rows=1, entries=100)) == (0, 0, 0)
+    assert "malformed" not in capsys.readouterr().out
+    assert {path: path.read_bytes() for path in directory.glob("*/*")} == before
+
+
+@pytest.mark.parametrize("release", WITH_BACKUPS)
+def test_backups(release: str, tmp_path: Path) -> None:
+    backups = [unpacked(release, name, tmp_path) for name in ("full.backup", "increment.backup")]
+    restore(backups, tmp_path / "restored", 1, None)
+    original = unpacked(release, "cluster-killed", tmp_path) / "node-2"
+    assert without_versions(tmp_path / "restored" / "node-1") == without_versions(original)
+
+
+def test_an_interrupted_conversion_continues(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    expected = contents(unpacked("306218a", "cluster-killed", tmp_path / "once") / "node-1")
+    directory = unpacked("306218a", "cluster-killed", tmp_path) / "node-1"
+    rename = RealDisk.rename
+
+    def rename_and_fail(disk: RealDisk, old: str, new: str) -> None:
+        rename(disk, old, new)
+        raise DiskError("the power is gone")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(RealDisk, "rename", rename_and_fail)
+        segments = list(directory.glob("raft-*.log"))
+        assert len(segments) > 1
+        for _ in segments:
+            with pytest.raises(DiskError, match="the power is gone"):
+                contents(directory)
+    assert contents(directory) == expected
