@@ -19,6 +19,7 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final
 
+from mynode.base import durable
 from mynode.base.disk import Disk
 from mynode.base.disk_real import RealDisk
 from mynode.base.errors import DataDirectoryError
@@ -48,7 +49,7 @@ def new_directory(directory: Path) -> Iterator[Path]:
     draft = directory / UNFINISHED
     with ExitStack() as opened:
         try:
-            directory.mkdir(parents=True, exist_ok=True)
+            durable.make_directory(directory)
             descriptor = os.open(directory, os.O_RDONLY)
             opened.callback(os.close, descriptor)
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -62,8 +63,9 @@ def new_directory(directory: Path) -> Iterator[Path]:
             yield draft
             for path in sorted(draft.iterdir()):
                 path.rename(directory / path.name)
+            durable.sync(descriptor)  # While the draft exists, nobody takes a part of the nodes for the whole.
             draft.rmdir()
-            os.fsync(descriptor)
+            durable.sync(descriptor)
         except BaseException:
             shutil.rmtree(draft, ignore_errors=True)
             raise
@@ -84,7 +86,7 @@ def make_nodes(
     for other in others:
         other.mkdir(mode=0o700)
         shutil.copyfile(first / INSTALL_NAME, other / INSTALL_NAME)
-        _sync(other / INSTALL_NAME)
+        durable.sync_path(other / INSTALL_NAME)
     for number, path in enumerate((first, *others), 1):
         _begin_log(path, number, cluster_id)
 
@@ -97,14 +99,6 @@ def _begin_log(path: Path, node_id: NodeId, cluster_id: str) -> None:
     ):
         raft_log.append([Persist(1, HardState(_TERM, None), ())])
         finish_install(directory.disk, raft_log)
-
-
-def _sync(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def write_tree(disk: Disk, state: Iterable[tuple[bytes, bytes]], version: Version) -> None:

@@ -37,6 +37,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from mynode.base import durable
 from mynode.base.errors import ConfigError, NotProvenError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
@@ -89,10 +90,11 @@ class ClusterToken:
                 with os.fdopen(descriptor, "w", encoding="ascii") as file:
                     file.write(secrets.token_hex(32) + "\n")
                     file.flush()
-                    os.fsync(file.fileno())
+                    durable.sync(file.fileno())
                 with suppress(FileExistsError):  # another process was quicker
                     path.hardlink_to(draft)
                 Path(draft).unlink()
+                durable.sync_path(path.parent)
         except OSError as error:
             raise ConfigError(f"cannot write the cluster token {path}: {error.strerror}") from error
         return cls.read(path)

@@ -3,27 +3,14 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from mynode.base import durable
 from mynode.base.disk import disk_error, read_fully, write_fully
 from mynode.base.errors import DiskError
 from mynode.base.forks import keep_from_children
-
-if sys.platform == "darwin":
-    import fcntl
-
-    def _sync_data(fd: int) -> None:
-        """On macOS, fsync does not flush the drive's cache; only F_FULLFSYNC does."""
-        fcntl.fcntl(fd, fcntl.F_FULLFSYNC)
-
-else:
-
-    def _sync_data(fd: int) -> None:
-        """Sync the content and the size, but not the time stamps."""
-        os.fdatasync(fd)
 
 
 @contextmanager
@@ -79,7 +66,7 @@ class RealFile:
 
     def sync(self) -> None:
         try:
-            _sync_data(self._open_fd())
+            durable.sync_data(self._open_fd())
         except OSError as error:
             raise disk_error(error, "sync", self._name) from error
 
@@ -128,8 +115,4 @@ class RealDisk:
 
     def sync_directory(self) -> None:
         with _typed_errors("sync", str(self._root)):
-            fd = os.open(self._root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-            try:
-                os.fsync(fd)
-            finally:
-                os.close(fd)
+            durable.sync_path(self._root)

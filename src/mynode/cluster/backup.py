@@ -6,7 +6,6 @@ The file is written as `FILE.unfinished`, synced, and renamed at the end. So a f
 from __future__ import annotations
 
 import fcntl
-import os
 import secrets
 import sys
 from pathlib import Path
@@ -16,6 +15,7 @@ import trio
 
 from mynode.backup.chain import known_ranges
 from mynode.backup.format import FORMAT, MAGIC, End, Records, Title, Unchanged, decode_block, encode_block, read_blocks
+from mynode.base import durable
 from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken
@@ -51,12 +51,10 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
             raise ConfigError(f"{path} exists already")
         try:
             title, progress = trio.run(_from_any_node, cluster, token, since, file)
-            os.fsync(file.fileno())
-            draft.rename(path)
+            durable.publish(draft, path)
         except BaseException:
             draft.unlink(missing_ok=True)
             raise
-    _sync_directory(path.parent)
     kind = "the cluster" if title.base_name is None else f"what has changed since {title.base_name}"
     sys.stdout.write(f"{path}: {kind}, as of version {title.version:,}, {progress.bytes:,} bytes\n")
     return EXIT_DONE
@@ -122,11 +120,3 @@ async def _receive(
     progress.end()
     file.flush()
     return title, progress
-
-
-def _sync_directory(directory: Path) -> None:
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

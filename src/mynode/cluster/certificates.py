@@ -24,6 +24,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 
+from mynode.base import durable
 from mynode.base.certificates import name_of_node
 from mynode.base.errors import ConfigError
 from mynode.base.exit_codes import EXIT_DONE
@@ -141,20 +142,11 @@ def _write(directory: Path, name: str, certificate: x509.Certificate, key: ec.El
     if name == _CA and (key_file.exists() or certificate_file.exists()):
         raise ConfigError(f"there is a CA in {directory} already", hint="All certificates depend on it.")
     try:
-        directory.mkdir(parents=True, exist_ok=True)
-        _replace(key_file, pem, 0o600)
-        _replace(certificate_file, certificate.public_bytes(Encoding.PEM), 0o644)
+        durable.make_directory(directory)
+        durable.write_file(key_file, pem, 0o600)
+        durable.write_file(certificate_file, certificate.public_bytes(Encoding.PEM), 0o644)
     except OSError as error:
         raise ConfigError(f"cannot write to {directory}: {error.strerror}") from error
     until = certificate.not_valid_after_utc.date()
     sys.stdout.write(f"{certificate_file} and {key_file.name}, valid until {until}\n")
     return EXIT_DONE
-
-
-def _replace(file: Path, contents: bytes, mode: int) -> None:
-    """Write the file atomically, so that a node never reads half of it. A key is never readable by other users."""
-    draft = file.with_name(f"{file.name}.new")
-    draft.unlink(missing_ok=True)
-    draft.touch(mode)
-    draft.write_bytes(contents)
-    draft.replace(file)

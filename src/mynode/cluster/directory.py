@@ -14,14 +14,13 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import json
-import os
 import secrets
 import socket
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
-from mynode.base import limits
+from mynode.base import durable, limits
 from mynode.base.address import Address
 from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
@@ -76,7 +75,7 @@ def open_cluster_directory(directory: Path, members: Mapping[NodeId, Address]) -
             raise DataDirectoryError(
                 f"the restore or recovery into {directory} has not finished", hint="Wait for it, or run it again."
             )
-        directory.mkdir(parents=True, exist_ok=True)
+        durable.make_directory(directory)
         lock = (directory / "cluster.lock").open("w")
     except OSError as error:
         raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
@@ -107,7 +106,7 @@ def _cluster_id(directory: Path, nodes: int) -> str:
 
 def write_cluster_file(directory: Path, cluster_id: str, nodes: int) -> None:
     """Write `cluster.toml`. Raises `OSError`."""
-    _write_durably(directory / "cluster.toml", f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n')
+    durable.write_file(directory / "cluster.toml", f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n'.encode())
 
 
 def write_node_configs(plan: ClusterPlan, settings: Mapping[str, str | int]) -> None:
@@ -144,26 +143,11 @@ def _write_config(
     }
     lines = ["# Written by the launcher at every start.", *(f"{key} = {json.dumps(keys[key])}" for key in keys)]
     try:
-        plan.node_directory(number).mkdir(mode=0o700, exist_ok=True)
+        durable.make_directory(plan.node_directory(number), 0o700)
         plan.config_file(number).write_text("\n".join([*lines, *more, ""]), "utf-8")
     except OSError as error:
         where = plan.node_directory(number)
         raise DataDirectoryError(f"cannot write to data directory {where}: {error.strerror}") from error
-
-
-def _write_durably(path: Path, text: str) -> None:
-    """Write a file atomically: after a power loss it has its whole content or does not exist."""
-    draft = path.with_suffix(".new")
-    with draft.open("w", encoding="utf-8") as file:
-        file.write(text)
-        file.flush()
-        os.fsync(file.fileno())
-    draft.replace(path)
-    descriptor = os.open(path.parent, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def check_addresses_free(addresses: Iterable[Address]) -> None:

@@ -18,6 +18,7 @@ from typing import BinaryIO, Final, Literal
 
 import trio
 
+from mynode.base import durable
 from mynode.base.errors import ConfigError
 from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.frozen import Frozen
@@ -101,7 +102,7 @@ def export(target: str, database: str, path: Path | None, kind: Literal["sql", "
     else:
         with TemporaryDirectory(prefix=f"{path.name}.unfinished-", dir=path.parent) as draft:
             trio.run(_export, target, database, Path(draft, path.name), kind)
-            Path(draft, path.name).rename(path)
+            durable.publish(Path(draft, path.name), path)
     return EXIT_DONE
 
 

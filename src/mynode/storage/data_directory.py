@@ -26,6 +26,7 @@ from typing import Final
 
 import google_crc32c
 
+from mynode.base import durable
 from mynode.base.disk import Disk
 from mynode.base.disk_real import RealDisk, RealFile
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
@@ -119,7 +120,7 @@ def ever_uses_leases(disk: Disk, *, uses_them_now: bool) -> bool:
 
 def _make_and_lock(path: Path) -> RealFile:
     try:
-        _make_durable_directory(path)
+        durable.make_directory(path, 0o700)
         lock = RealFile(path / LOCK_FILE, os.O_CREAT)
     except OSError as error:
         raise DataDirectoryError(f"cannot use data directory {path}: {error.strerror}") from error
@@ -131,19 +132,6 @@ def _make_and_lock(path: Path) -> RealFile:
             raise DataDirectoryError(f"data directory {path} is in use by another process") from error
         raise DataDirectoryError(f"cannot lock data directory {path}: {error.strerror}") from error
     return lock
-
-
-def _make_durable_directory(path: Path) -> None:
-    """Like `mkdir -p`, but durable: the parent of each new directory is synced."""
-    if path.is_dir():
-        return
-    _make_durable_directory(path.parent)
-    path.mkdir(mode=0o700, exist_ok=True)
-    parent_fd = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(parent_fd)
-    finally:
-        os.close(parent_fd)
 
 
 def claim(disk: Disk, node_id: NodeId, cluster_id: str, where: str) -> Identity:

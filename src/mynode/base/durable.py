@@ -1,0 +1,70 @@
+"""Makes files and their names survive a power loss. All functions raise `OSError`.
+
+A rename can reach the disk before the content that it names. So the order is always: write a draft, sync it, rename it,
+and sync the directory.
+"""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import sys
+from pathlib import Path
+
+if sys.platform == "darwin":
+
+    def sync(descriptor: int) -> None:
+        """On macOS, fsync does not flush the drive's cache; F_FULLFSYNC does, where the file system has it."""
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+        except OSError as error:
+            if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):
+                raise
+            os.fsync(descriptor)
+
+    sync_data = sync
+
+else:
+
+    def sync(descriptor: int) -> None:
+        """Sync a file or a directory."""
+        os.fsync(descriptor)
+
+    def sync_data(descriptor: int) -> None:
+        """Sync the content and the size of a file, but not its time stamps."""
+        os.fdatasync(descriptor)
+
+
+def sync_path(path: Path) -> None:
+    """Sync a file's content, or the names in a directory."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        sync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def make_directory(path: Path, mode: int = 0o777) -> None:
+    """Like `mkdir -p`, but the parent of each new directory is synced."""
+    if not path.is_dir():
+        make_directory(path.parent, mode)
+        path.mkdir(mode=mode, exist_ok=True)
+        sync_path(path.parent)
+
+
+def publish(draft: Path, path: Path) -> None:
+    """Rename a finished file, or a directory of files. After a power loss, `path` is complete or is as it was."""
+    for each in (*draft.iterdir(), draft) if draft.is_dir() else (draft,):
+        sync_path(each)
+    draft.replace(path)
+    sync_path(path.parent)
+
+
+def write_file(path: Path, content: bytes, mode: int = 0o666) -> None:
+    """Create or replace a file in one step. It never has wider permissions than `mode`, not even as a draft."""
+    draft = path.with_name(f"{path.name}.new")
+    draft.unlink(missing_ok=True)
+    draft.touch(mode)
+    draft.write_bytes(content)
+    publish(draft, path)
