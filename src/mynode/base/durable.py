@@ -48,7 +48,8 @@ def sync_path(path: Path) -> None:
 def make_directory(path: Path, mode: int = 0o777) -> None:
     """Like `mkdir -p`, but the parent of each new directory is synced."""
     if not path.is_dir():
-        make_directory(path.parent, mode)
+        if not path.parent.exists():
+            make_directory(path.parent, mode)
         path.mkdir(mode=mode, exist_ok=True)
         sync_path(path.parent)
 

@@ -7,7 +7,7 @@ import pytest
 
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
-from mynode.config import load_config
+from mynode.config import NodeConfig, load_config
 
 MINIMAL = 'node_id = 1\ncluster_id = "c"\nlisten = "127.0.0.1:9601"\ndata_dir = "d"\n'
 

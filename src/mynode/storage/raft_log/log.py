@@ -14,9 +14,9 @@ from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry
 from mynode.storage.raft_log.format import (
     FILE_PREFIX,
-    FORMAT_VERSION,
     HEADER_BYTES,
     NEW_SUFFIX,
+    PREVIOUS_FORMAT,
     SEAL_BYTES,
     BatchEncoder,
     Change,
@@ -84,7 +84,7 @@ class RaftLog:
             file, segment = _create_segment(disk, 1, 1, 0, hard_state)
             return cls(disk, file, LogIndexTable(segment, 0), hard_state, segment_bytes)
         newest = recovered.index.segments[-1]
-        invariant(newest.format == FORMAT_VERSION, "an old log is converted before it is opened")
+        invariant(newest.format != PREVIOUS_FORMAT, "an old log is converted before it is opened")
         file = disk.open(newest.name)
         _make_durable(file, newest, recovered)
         disk.sync_directory()
