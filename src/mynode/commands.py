@@ -326,6 +326,11 @@ def bench(
     raise typer.Exit(run_bench(options))
 
 
+_Workloads = Annotated[
+    list[str] | None, typer.Option(help='Run only this workload, such as "queue"; may be repeated.', show_default=False)
+]
+
+
 @app.command()
 def simulate(
     seed: Annotated[int, typer.Option(help="Determines the whole run; the same seed repeats it exactly.")] = 0,
@@ -335,11 +340,16 @@ def simulate(
     record: Annotated[
         Path | None, typer.Option(help="Record the run in this file, for replay in the console.", show_default=False)
     ] = None,
+    workload: _Workloads = None,
+    calm: Annotated[
+        bool, typer.Option("--calm", help="Only transfer leadership; READ COMMITTED must never conflict.")
+    ] = False,
 ) -> None:
     """Run a cluster with faults in this process, in virtual time, and check that its clients saw a correct history."""
-    from mynode.testing.simulation import run_simulations
+    from mynode.testing.simulation import Focus, run_simulations
 
-    raise typer.Exit(run_simulations(seed, steps, runs, lease_reads=lease_reads, record=record))
+    focus = Focus(workload or (), calm)
+    raise typer.Exit(run_simulations(seed, steps, runs, lease_reads=lease_reads, record=record, focus=focus))
 
 
 @app.command()
@@ -351,11 +361,14 @@ def torture(
         list[str] | None, typer.Option(help='Inject only this fault, such as "leader killed"; may be repeated.')
     ] = None,
     namespaces: Annotated[bool, typer.Option(help="Give each node a network namespace, if allowed to.")] = True,
+    workload: _Workloads = None,
 ) -> None:
     """Run five nodes, break them while clients work, and check that the clients saw a correct history."""
     from mynode.torture.main import run_torture
 
-    raise typer.Exit(run_torture(seconds, seed, out, faults=fault or (), namespaces=namespaces))
+    raise typer.Exit(
+        run_torture(seconds, seed, out, faults=fault or (), namespaces=namespaces, workloads=workload or ())
+    )
 
 
 @app.command()

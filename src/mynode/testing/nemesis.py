@@ -64,6 +64,14 @@ class Nemesis:
                 await act()
         await trio.sleep(0.5)
 
+    async def transfer_only(self, steps: int) -> None:
+        """Transfer leadership `steps` times. That is no fault: the nodes reach each other throughout."""
+        for _ in range(steps):
+            await trio.sleep(self._random.uniform(0.1, 1.5))
+            with suppress(MyNodeError):
+                await self._transfer()
+        await trio.sleep(0.5)
+
     async def heal(self) -> None:
         """Repair all links and clocks, and wait until all members run again."""
         self._cluster.network.heal()

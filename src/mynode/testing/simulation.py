@@ -5,7 +5,7 @@ clients read and write, the nemesis crashes nodes, cuts links, and so on. At the
 data is read once more through every node. A run passes if
 
 - the history of each register is linearizable: some order of its operations explains what every client saw,
-- so is each history of `mynode.torture.workloads`: transactions on lists, accounts, sets and others,
+- each workload of `mynode.torture` passes its checker: lists, accounts, queues, locks, notifications and others,
 - every change is there, or not there, as the client reported,
 - and all nodes hold the same data.
 
@@ -16,9 +16,10 @@ from __future__ import annotations
 
 import hashlib
 import logging
+import shlex
 import sys
 import traceback
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
@@ -32,6 +33,7 @@ from trio.testing import MockClock
 
 from mynode.base.errors import DiskFullError, NoQuorumError
 from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term, Version
 from mynode.base.pausing import counted_turns
 from mynode.client.client import open_client
@@ -44,7 +46,7 @@ from mynode.testing.in_process import LATENCY_S, InProcessCluster, SqlClient
 from mynode.testing.nemesis import Nemesis
 from mynode.testing.recording import Recorder
 from mynode.testing.registers import Registers, describe
-from mynode.torture.clients import Clients
+from mynode.torture.clients import Clients, choose_workloads
 
 SIZES: Final = (3, 5)
 WORKERS: Final = 1
@@ -52,7 +54,8 @@ CALLERS: Final = 4
 CLIENTS: Final = 6
 DISK_DELAYS_S: Final = (0, 0, LATENCY_S, 8 * LATENCY_S)
 """Disks differ, so that some nodes lag behind, and power can fail while a write is under way."""
-LOST_CONTROL_SHARE: Final = 0.3
+LOST_CONTROL_SHARES: Final = (0.3, 0)
+"""A session whose end is not announced keeps its locks, so some runs must do without that."""
 HANG_UP_SHARES: Final = (0.05, 0)
 OPERATION_TIMEOUT_S: Final = 6.0
 HEAL_TIMEOUT_S: Final = 60.0
@@ -67,19 +70,45 @@ class SimulationFailed(Exception):
     """The cluster did something wrong; the message says what."""
 
 
+class Focus(Frozen):
+    """What a run concentrates on.
+
+    Attributes:
+        workloads: only these run, so each does much more. If empty, all run, and so do the registers and callers.
+        is_calm: leadership moves, but there are no faults. READ COMMITTED must then never fail with 40001.
+    """
+
+    workloads: Sequence[str] = ()
+    is_calm: bool = False
+
+    def options(self) -> list[str]:
+        """The same on the command line."""
+        return [*(f"--workload {shlex.quote(name)}" for name in self.workloads), *["--calm"] * self.is_calm]
+
+
+EVERYTHING: Final = Focus()
+
+
 def run_simulations(
-    first_seed: int, steps: int, runs: int, *, lease_reads: bool = False, record: Path | None = None
+    first_seed: int,
+    steps: int,
+    runs: int,
+    *,
+    lease_reads: bool = False,
+    record: Path | None = None,
+    focus: Focus = EVERYTHING,
 ) -> int:
     """Run `runs` consecutive seeds, stopping at the first that fails; returns the command's exit code.
 
     The last run is recorded in the file `record`, if there is one.
     """
+    choose_workloads(focus.workloads)  # a wrong name is not a failed run
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
     for seed in range(first_seed, first_seed + runs):
         if runs > 1:
             _print(f"seed {seed}")
         recorder = None if record is None else Recorder(trio.current_time)
-        code = run_simulation(seed, steps, lease_reads=lease_reads, recorder=recorder)
+        code = run_simulation(seed, steps, lease_reads=lease_reads, recorder=recorder, focus=focus)
         if record is not None and recorder is not None:
             record.write_text(recorder.text(), "utf-8")
         if code != EXIT_DONE:
@@ -87,10 +116,12 @@ def run_simulations(
     return EXIT_DONE
 
 
-def run_simulation(seed: int, steps: int, *, lease_reads: bool = False, recorder: Recorder | None = None) -> int:
+def run_simulation(
+    seed: int, steps: int, *, lease_reads: bool = False, recorder: Recorder | None = None, focus: Focus = EVERYTHING
+) -> int:
     """Run one seed and print what happens and the verdict; returns the exit code."""
     try:
-        simulate(seed, steps, _print, lease_reads=lease_reads, recorder=recorder)
+        simulate(seed, steps, _print, lease_reads=lease_reads, recorder=recorder, focus=focus)
     except SimulationFailed as failure:
         _print(f"FAILED: {failure}")
     except Exception as error:  # a node must not raise anything, so any exception is a bug that was found
@@ -98,7 +129,8 @@ def run_simulation(seed: int, steps: int, *, lease_reads: bool = False, recorder
         _print("FAILED: a node or a client raised an unexpected error")
     else:
         return EXIT_DONE
-    _print(f"again: mynode simulate --seed {seed} --steps {steps}" + (" --lease-reads" if lease_reads else ""))
+    options = [f"--seed {seed}", f"--steps {steps}", *["--lease-reads"] * lease_reads, *focus.options()]
+    _print(f"again: mynode simulate {' '.join(options)}")
     return EXIT_FAILED
 
 
@@ -107,7 +139,15 @@ def _print(line: str) -> None:
     sys.stdout.flush()
 
 
-def simulate(seed: int, steps: int, say: Say, *, lease_reads: bool = False, recorder: Recorder | None = None) -> None:
+def simulate(
+    seed: int,
+    steps: int,
+    say: Say,
+    *,
+    lease_reads: bool = False,
+    recorder: Recorder | None = None,
+    focus: Focus = EVERYTHING,
+) -> None:
     """Run one simulation.
 
     Args:
@@ -122,7 +162,8 @@ def simulate(seed: int, steps: int, say: Say, *, lease_reads: bool = False, reco
         Exception: whatever a node or a client raised.
     """
     with deterministic_scheduling(seed), counted_turns(CALLS_PER_TURN):
-        trio.run(_Simulation(seed, say, lease_reads, recorder).run, steps, clock=MockClock(autojump_threshold=0))
+        simulation = _Simulation(seed, say, lease_reads, recorder, focus)
+        trio.run(simulation.run, steps, clock=MockClock(autojump_threshold=0))
 
 
 @contextmanager
@@ -138,8 +179,9 @@ def deterministic_scheduling(seed: int) -> Iterator[None]:
 
 
 class _Simulation:
-    def __init__(self, seed: int, say: Say, lease_reads: bool, recorder: Recorder | None) -> None:
+    def __init__(self, seed: int, say: Say, lease_reads: bool, recorder: Recorder | None, focus: Focus) -> None:
         self._seed = seed
+        self._focus = focus
         self._lease_reads = lease_reads
         self._random = Random(f"simulation {seed}")  # With the seed of the cluster, session ids would collide.
         self._registers = Registers(self._random)
@@ -165,14 +207,13 @@ class _Simulation:
                 lease_reads=self._lease_reads,
             )
             cluster.network.recorder = self._recorder
-            cluster.lost_control_share = LOST_CONTROL_SHARE
             await cluster.start_all()
             for clock in cluster.clocks.values():
                 clock.disk_delay_s = self._random.choice(DISK_DELAYS_S)
             nursery.start_soon(self._tell_leaders, cluster)
             await cluster.leader()
             nemesis = Nemesis(cluster, self._random, nursery, self._say)
-            with trio.fail_after((1 + steps) * HEAL_TIMEOUT_S):
+            with trio.fail_after((4 + steps) * HEAL_TIMEOUT_S):
                 await self._work(cluster, nemesis, steps)
             with trio.move_on_after(HEAL_TIMEOUT_S) as limit:
                 await self._verify(cluster, nemesis)
@@ -187,24 +228,29 @@ class _Simulation:
         """Run the clients while the nemesis injects faults."""
         options = ClientOptions(spread="round_robin", timeout=OPERATION_TIMEOUT_S)
         async with open_client(cluster.transports(), options, random=Random(self._random.random())) as client:
-            clients = self._clients = Clients(client, cluster.connect_postgres, Random(self._random.random()))
+            focus, random = self._focus, Random(self._random.random())
+            clients = self._clients = Clients(
+                client, cluster.connect_postgres, random, choose_workloads(focus.workloads), is_calm=focus.is_calm
+            )
             await clients.create()
             await self._registers.create(client)
             for sql in TABLES:
                 await client.execute(sql)
-            cluster.hang_up_share = HANG_UP_SHARES[self._seed % len(HANG_UP_SHARES)]
+            if not focus.is_calm:
+                cluster.hang_up_share = HANG_UP_SHARES[self._seed % len(HANG_UP_SHARES)]
+                cluster.lost_control_share = self._random.choice(LOST_CONTROL_SHARES)
             stop = trio.Event()
             async with trio.open_nursery() as at_work:
-                for _ in range(WORKERS):
+                for _ in range(0 if focus.workloads else WORKERS):
                     at_work.start_soon(self._registers.work, client, stop)
-                for number in range(CALLERS):
+                for number in range(0 if focus.workloads else CALLERS):
                     caller = Caller(f"program {number}", self._ledger, Random(self._random.random()))
                     at_work.start_soon(caller.work, client, stop)
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(clients.work, CLIENTS)
-                    await nemesis.harm(steps)
-                    nursery.cancel_scope.cancel()
-                cluster.hang_up_share = 0
+                    await (nemesis.transfer_only if focus.is_calm else nemesis.harm)(steps)
+                    clients.stop()
+                cluster.hang_up_share = cluster.lost_control_share = 0
                 stop.set()
 
     async def _tell_leaders(self, cluster: InProcessCluster) -> None:
@@ -258,7 +304,7 @@ class _Simulation:
             raise SimulationFailed("a client reported a wrong outcome\n" + "\n\n".join(self._contradictions[:3]))
         self._tell(self._clients.summary())
         if anomalies := self._clients.judge():
-            raise SimulationFailed("\n\n".join(["this history is not strictly serializable", *map(str, anomalies[:3])]))
+            raise SimulationFailed("\n\n".join(["this history is not correct", *map(str, anomalies[:3])]))
         self._tell("PASSED: all histories are linearizable, and all nodes hold the same data")
 
 

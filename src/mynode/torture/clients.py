@@ -7,52 +7,86 @@ modest number of operations gives many conflicts.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
-from contextlib import aclosing
+from collections.abc import Mapping, Sequence
+from contextlib import AsyncExitStack, aclosing
 from itertools import count
 from random import Random
 from typing import Final
 
 import trio
 
-from mynode.base.errors import OutcomeUnknownError
-from mynode.base.sql_errors import SqlError
+from mynode.base.errors import ConfigError
 from mynode.client.client import Client
 from mynode.torture.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
-from mynode.torture.history import Anomaly, Operation, Outcome, Value
+from mynode.torture.history import Anomaly, Level, Operation, Outcome, Value
+from mynode.torture.lock_checkers import LONGEST_CALM_WAIT_S, check_calm
+from mynode.torture.lock_workloads import LOCK_WORKLOADS, Notifications
 from mynode.torture.postgres import Connect, PostgresDatabase
 from mynode.torture.workloads import WORKLOADS, Bursts, SchemaChanges, Tickets, Workload
 
+BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS)}
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
+_CALM_TIMEOUT_S: Final = 2.2 * LONGEST_CALM_WAIT_S
+"""A client's `statement_timeout` is half of this."""
 _ROUND_S: Final = 0.25
 _JITTER_S: Final = 0.008
 _BURST_CLIENTS: Final = 10
 _BURST_PAUSE_S: Final = 1.0
+_LISTENERS: Final = 2
+_LISTEN_MS: Final = (200, 4_000)
 _SCHEMA_SHARE: Final = 0.03
 _LAST_TIMEOUT_S: Final = 10.0
+_LAST_PATIENCE_S: Final = 40
+"""After all faults are repaired, each lock must be free within this time."""
+
+
+def choose_workloads(names: Sequence[str]) -> Sequence[type[Workload]]:
+    """The workloads with these names, or all if there are none. Raises `ConfigError`."""
+    for name in names:
+        if name not in BY_NAME:
+            raise ConfigError(f'there is no workload "{name}"', hint=f"The workloads are: {', '.join(BY_NAME)}.")
+    if set(names) == {SchemaChanges.name}:
+        raise ConfigError("schema changes need the tables of another workload", hint="Name a second workload.")
+    return [BY_NAME[name] for name in dict.fromkeys(names)] or WORKLOADS
 
 
 class Clients:
     """The clients of a run, and what they saw.
 
     Args:
-        client: for the clients over gRPC.
+        client: for the clients over gRPC; None if the server is PostgreSQL itself.
         connect: for those over PostgreSQL's protocol.
+        workloads: what the clients do.
+        is_calm: no fault separates the nodes. The clients are then patient, and `check_calm` applies.
 
     Attributes:
         histories: by workload, in the order of the calls.
         surprises: errors that no fault explains.
     """
 
-    def __init__(self, client: Client, connect: Connect, random: Random) -> None:
+    def __init__(
+        self,
+        client: Client | None,
+        connect: Connect,
+        random: Random,
+        workloads: Sequence[type[Workload]] = WORKLOADS,
+        *,
+        is_calm: bool = False,
+    ) -> None:
         self._client = client
         self._connect = connect
         self._random = random
+        self._is_calm = is_calm
+        self._timeouts_s = (_CALM_TIMEOUT_S,) if is_calm else _TIMEOUTS_S
         self._processes = count()
         self._began_s = trio.current_time()
-        self._workloads = {kind: kind() for kind in WORKLOADS}
-        self._rounds = [each for kind, each in self._workloads.items() if kind not in (SchemaChanges, Bursts)]
+        self._working = trio.CancelScope()
+        self._is_stopped = False
+        self._workloads = {kind: kind() for kind in workloads if kind is not SchemaChanges}
+        self._rounds = [each for kind, each in self._workloads.items() if kind is not Bursts]
         random.shuffle(self._rounds)
+        if SchemaChanges in workloads:
+            self._workloads[SchemaChanges] = SchemaChanges(self._workloads.values())
         self.histories: Mapping[Workload, list[Operation]] = {each: [] for each in self._workloads.values()}
         self.surprises: list[Anomaly] = []
 
@@ -60,65 +94,102 @@ class Clients:
         """Nanoseconds since the start."""
         return int(1e9 * (trio.current_time() - self._began_s))
 
+    def _database(
+        self, client: Client | None, timeout_s: float, random: Random, level: Level = Level.SERIALIZABLE
+    ) -> Database:
+        if client is None:
+            return PostgresDatabase(self._connect, timeout_s, random, level)
+        return OwnDatabase(client, timeout_s, level)
+
     async def create(self) -> None:
         """Create the tables, however slow the machine is."""
-        for workload in self.histories:
-            for sql in workload.tables:
+        async with aclosing(self._database(self._client, _LAST_TIMEOUT_S, self._random)) as database:
+            for sql in (sql for workload in self.histories for sql in workload.tables):
                 for attempt in count():
                     try:
-                        await self._client.execute(sql)
-                    except OutcomeUnknownError:
-                        continue
-                    except SqlError:
+                        await database.execute(sql)
+                    except Surprise:
                         if not attempt:  # otherwise an earlier attempt has done it
                             raise
+                    except (NotDone, Unknown):
+                        await trio.sleep(_ROUND_S)
+                        continue
                     break
 
     async def work(self, clients: int, *, steady_writers: int = 0) -> None:
-        """Run operations until this is cancelled.
+        """Run operations until `stop` is called or this is cancelled.
 
         Args:
             clients: how many work in rounds; every second one uses PostgreSQL's protocol.
             steady_writers: how many more write all the time, which shows when the cluster is available.
         """
-        async with trio.open_nursery() as nursery:
-            for number in range(clients):
-                nursery.start_soon(self._work_in_rounds, bool(number % 2), Random(self._random.random()))
-            nursery.start_soon(self._work_in_bursts, Random(self._random.random()))
-            for _ in range(steady_writers):
-                nursery.start_soon(self._write_steadily, Random(self._random.random()))
+        with self._working:
+            async with trio.open_nursery() as nursery:
+                for number in range(clients if self._rounds else 0):
+                    client = None if number % 2 else self._client
+                    nursery.start_soon(self._work_in_rounds, client, Random(self._random.random()))
+                for kind, tasks, work in (
+                    (Bursts, 1, self._work_in_bursts),
+                    (Tickets, steady_writers, self._write_steadily),
+                    (Notifications, _LISTENERS, self._listen),
+                ):
+                    for _ in range(tasks if kind in self._workloads else 0):
+                        nursery.start_soon(work, self._workloads[kind], Random(self._random.random()))
 
-    async def _work_in_rounds(self, is_postgres: bool, random: Random) -> None:
+    def stop(self) -> None:
+        """End `work`. In a calm run the operations under way finish first, so that an endless wait is noticed."""
+        self._is_stopped = True
+        if not self._is_calm:
+            self._working.cancel()
+
+    async def _work_in_rounds(self, client: Client | None, random: Random) -> None:
         process = next(self._processes)
         while True:
-            timeout_s = random.choice(_TIMEOUTS_S)
-            async with aclosing(PostgresDatabase(self._connect, timeout_s, random)) as postgres:
-                database = postgres if is_postgres else OwnDatabase(self._client, timeout_s)
+            timeout_s = random.choice(self._timeouts_s)
+            async with AsyncExitStack() as stack:
+                databases = {
+                    level: await stack.enter_async_context(aclosing(self._database(client, timeout_s, random, level)))
+                    for level in Level
+                }
                 for _ in range(random.randint(5, 30)):
                     number = int(trio.current_time() / _ROUND_S) + 1
                     await trio.sleep_until(number * _ROUND_S + random.uniform(0, _JITTER_S))
+                    if self._is_stopped:
+                        return
                     workload = self._rounds[number % len(self._rounds)]
                     if random.random() < _SCHEMA_SHARE:
-                        workload = self._workloads[SchemaChanges]
+                        workload = self._workloads.get(SchemaChanges, workload)
                     for _ in range(random.randint(1, 2)):
+                        database = databases[random.choice(workload.levels)]
                         process = await self._run_any(process, workload, database, random)
 
-    async def _work_in_bursts(self, random: Random) -> None:
-        workload = self._workloads[Bursts]
+    async def _work_in_bursts(self, workload: Workload, random: Random) -> None:
         assert isinstance(workload, Bursts)
-        while True:
-            # The shortest limits end while the entry of a group is on its way.
-            database = OwnDatabase(self._client, random.choice((random.uniform(0.002, 0.02), 0.5, 2.0)))
+
+        async def run(timeout_s: float, function: str, asked: Value) -> None:
+            async with aclosing(self._database(self._client, timeout_s, random)) as database:
+                await self._run(next(self._processes), workload, database, function, asked)
+
+        while not self._is_stopped:
+            # The shortest limits end while the entry of a batch is on its way.
+            timeout_s = random.choice(self._timeouts_s if self._is_calm else (random.uniform(0.002, 0.02), 0.5, 2.0))
             for plans in workload.choose_many(random, _BURST_CLIENTS):
                 async with trio.open_nursery() as nursery:
                     for plan in plans:
-                        nursery.start_soon(self._run, next(self._processes), workload, database, *plan)
+                        nursery.start_soon(run, timeout_s, *plan)
             await trio.sleep(random.uniform(0, _BURST_PAUSE_S))
 
-    async def _write_steadily(self, random: Random) -> None:
-        database, process = OwnDatabase(self._client, max(_TIMEOUTS_S)), next(self._processes)
-        while True:
-            process = await self._run_any(process, self._workloads[Tickets], database, random)
+    async def _write_steadily(self, workload: Workload, random: Random) -> None:
+        process = next(self._processes)
+        async with aclosing(self._database(self._client, max(self._timeouts_s), random)) as database:
+            while not self._is_stopped:
+                process = await self._run_any(process, workload, database, random)
+                await trio.sleep(random.uniform(0, _ROUND_S))
+
+    async def _listen(self, workload: Workload, random: Random) -> None:
+        while not self._is_stopped:
+            database = self._database(None, max(self._timeouts_s), random, Level.READ_COMMITTED)
+            await self._run(next(self._processes), workload, database, "listen", random.randint(*_LISTEN_MS))
             await trio.sleep(random.uniform(0, _ROUND_S))
 
     async def _run_any(self, process: int, workload: Workload, database: Database, random: Random) -> int:
@@ -126,30 +197,35 @@ class Clients:
         operation = await self._run(process, workload, database, *workload.choose(random))
         return next(self._processes) if operation.outcome is Outcome.UNKNOWN else process
 
-    async def read_everything(self, client: Client) -> None:
-        """Read all keys once more, so that what was lost is found even if nobody has looked since."""
-        database, process = OwnDatabase(client, _LAST_TIMEOUT_S), next(self._processes)
+    async def read_everything(self, client: Client | None) -> None:
+        """Read all keys and take all locks once more, so that what was lost or is stuck is found."""
         for workload in self.histories:
-            for function, asked in workload.last():
-                while True:
-                    operation = await self._run(process, workload, database, function, asked)
-                    if operation.outcome is Outcome.OK:
-                        break
-                    process = next(self._processes)
+            async with aclosing(self._database(client, _LAST_TIMEOUT_S, self._random, workload.levels[0])) as database:
+                for plan in workload.last():
+                    give_up_s = trio.current_time() + _LAST_PATIENCE_S
+                    while True:
+                        operation = await self._run(next(self._processes), workload, database, *plan)
+                        if operation.outcome is Outcome.OK:
+                            break
+                        if trio.current_time() > give_up_s:
+                            why = f"{workload.name}: this still fails {_LAST_PATIENCE_S} s after the last fault"
+                            self.surprises.append(Anomaly("stuck", (operation,), (why,)))
+                            return
+                        await trio.sleep(_ROUND_S)
 
     async def _run(
         self, process: int, workload: Workload, database: Database, function: str, asked: Value
     ) -> Operation:
-        operation = Operation(process, function, asked, self.now(), client=database.name)
+        operation = Operation(process, function, asked, self.now(), client=database.name, level=database.level)
         self.histories[workload].append(operation)
         try:
             operation.value = await workload.run(database, function, asked)
         except Unknown:
             return operation
         except NotDone as error:
-            operation.outcome = Outcome.FAILED
-            if isinstance(error, Surprise):
-                self.surprises.append(Anomaly("unexpected error", (operation,), (str(error),)))
+            operation.outcome, operation.sqlstate = Outcome.FAILED, error.sqlstate
+            if isinstance(error, Surprise) and error.sqlstate not in workload.refusals:
+                self.surprises.append(Anomaly("unexpected error", (operation,), (f"{workload.name}: {error}",)))
         else:
             operation.outcome = Outcome.OK
         operation.returned = self.now()
@@ -165,5 +241,8 @@ class Clients:
 
     def judge(self) -> list[Anomaly]:
         """Everything that is wrong with the histories."""
-        found = [anomaly for workload, history in self.histories.items() for anomaly in workload.check(history)]
-        return [*self.surprises, *found]
+        found = [*self.surprises]
+        for workload, history in self.histories.items():
+            anomalies = [*workload.check(history), *(check_calm(history) if self._is_calm else ())]
+            found += [Anomaly(f"{workload.name}: {each.name}", each.operations, each.reasons) for each in anomalies]
+        return found

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from mynode.testing.linearizable import NEVER
 
-_COST: Final = {"rw": 1 << 40, "wr": 1 << 20, "ww": 1, "rt": 1}
+_COST: Final = {"rw": 1 << 40, "wr": 1 << 20, "ww": 1, "po": 1, "rt": 1}
 """The fewer rw edges a cycle has, the worse the anomaly; among equals, the shortest is the clearest."""
 _MAX_STARTS: Final = 50
 """The number of nodes per component from which the search for the smallest cycle starts."""

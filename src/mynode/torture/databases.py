@@ -8,12 +8,15 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, contextmanager
 from typing import Final, TypeAlias
+
+import trio
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
 from mynode.client.client import Client
 from mynode.client.session import Session
+from mynode.torture.history import Level
 
 Rows: TypeAlias = Sequence[Sequence[object]]
 Call: TypeAlias = tuple[str, Sequence[int | str]]
@@ -21,12 +24,16 @@ Call: TypeAlias = tuple[str, Sequence[int | str]]
 Execute: TypeAlias = Callable[..., Awaitable[Rows]]
 """Takes a statement with `$1`, …, and its parameters."""
 
-_EXPECTED: Final = ("08", "40", "53", "57")
-"""The classes of SQLSTATEs that faults and conflicts may cause: connections, rollbacks, full disks, operators."""
+_EXPECTED: Final = ("08", "40", "53", "55P03", "57")
+"""The SQLSTATEs that faults and conflicts may cause: connections, rollbacks, full disks, busy locks, operators."""
 
 
 class NotDone(Exception):
-    """The operation certainly did not happen."""
+    """The operation certainly did not happen. `sqlstate` is empty if the database did not answer."""
+
+    def __init__(self, text: str, sqlstate: str = "") -> None:
+        super().__init__(text)
+        self.sqlstate = sqlstate
 
 
 class Unknown(Exception):
@@ -38,9 +45,14 @@ class Surprise(NotDone):
 
 
 class Database(ABC):
-    """A client with a time limit for each statement. Its methods raise `NotDone` and `Unknown`."""
+    """A client with a time limit for each statement. Its methods raise `NotDone` and `Unknown`.
+
+    Attributes:
+        level: the default level of its sessions.
+    """
 
     name: str
+    level: Level
 
     @abstractmethod
     async def execute(self, sql: str, *parameters: int | str) -> Rows:
@@ -49,6 +61,14 @@ class Database(ABC):
     @abstractmethod
     def transaction(self) -> AbstractAsyncContextManager[Execute]:
         """Run the block in a transaction."""
+
+    @abstractmethod
+    def session(self) -> AbstractAsyncContextManager[Execute]:
+        """Run the block's statements in one session, each in a transaction of its own. Then end the session."""
+
+    @abstractmethod
+    async def aclose(self) -> None:
+        """End the open session, if there is one."""
 
     async def execute_all(self, calls: Sequence[Call]) -> list[Rows]:
         """Run statements in one transaction."""
@@ -61,33 +81,65 @@ class Database(ABC):
 def not_done(sqlstate: str, text: str) -> NotDone:
     """The exception for an error of the database."""
     is_expected = sqlstate.startswith(_EXPECTED) and sqlstate != ProtocolViolationError.sqlstate
-    return (NotDone if is_expected else Surprise)(f"{sqlstate} {text}")
+    return (NotDone if is_expected else Surprise)(f"{sqlstate} {text}", sqlstate)
 
 
 class OwnDatabase(Database):
-    """MyNode's client, which repeats statements on other nodes until time runs out."""
+    """MyNode's client, which repeats statements on other nodes until time runs out.
 
-    def __init__(self, client: Client, timeout_s: float) -> None:
+    At SERIALIZABLE it uses the client's pool, so many tasks may share it. At other levels it keeps one session.
+    """
+
+    def __init__(self, client: Client, timeout_s: float, level: Level = Level.SERIALIZABLE) -> None:
         self._client = client
         self._timeout_s = timeout_s
-        self.name = f"gRPC, {timeout_s:g} s"
+        self._session: Session | None = None
+        self.level = level
+        self.name = f"gRPC, {level.value}, {timeout_s:g} s"
 
     async def execute(self, sql: str, *parameters: int | str) -> Rows:
         """See `Database`."""
         with self._translated():
-            return (await self._client.execute(sql, parameters, timeout=self._timeout_s)).rows
+            runner = self._client if self.level is Level.SERIALIZABLE else await self._own_session()
+            return (await runner.execute(sql, parameters, timeout=self._timeout_s)).rows
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Execute]:
         """See `Database`."""
         with self._translated():
-            async with self._client.transaction(timeout=self._timeout_s) as session:
+            if self.level is Level.SERIALIZABLE:
+                block = self._client.transaction(timeout=self._timeout_s)
+            else:
+                block = (await self._own_session()).transaction()
+            async with block as session:
                 yield self._execute_in(session)
 
-    @staticmethod
-    def _execute_in(session: Session) -> Execute:
+    @asynccontextmanager
+    async def session(self) -> AsyncIterator[Execute]:
+        """See `Database`."""
+        async with aclosing(self):
+            with self._translated():
+                session = await self._own_session()
+            yield self._execute_in(session)
+
+    async def aclose(self) -> None:
+        """See `Database`."""
+        session, self._session = self._session, None
+        if session is not None:
+            session.close()
+        await trio.lowlevel.cancel_shielded_checkpoint()
+
+    async def _own_session(self) -> Session:
+        session = self._session = self._session or self._client.session()
+        session.timeout = self._timeout_s
+        if not session.has_state:
+            await session.execute(f"SET default_transaction_isolation = '{self.level.value}'")
+        return session
+
+    def _execute_in(self, session: Session) -> Execute:
         async def execute(sql: str, *parameters: int | str) -> Rows:
-            return (await session.execute(sql, parameters)).rows
+            with self._translated():
+                return (await session.execute(sql, parameters)).rows
 
         return execute
 

@@ -18,17 +18,22 @@ In a strictly serializable history, each edge leads to a later transaction. So a
     T1 --rt--> T2 because T2 began later, and T2 --rw--> T1 because T2 has not seen what T1 wrote: a stale read.
 
 Cycles are named as in Adya (1999): G0 has ww edges only; G1c also wr edges; G-single one rw edge; G2 several.
+
+At a weaker level a transaction does not happen at one moment. So `check_snapshots` splits it into its snapshots and its
+commit, which do. Edges of a fifth kind, po (program order), lead from each part to the next, and again no cycle may
+exist. Write skew then passes: both snapshots precede both commits.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from typing import Final, TypeAlias
 
 from mynode.torture.cycles import Edge, Graph, smallest_cycles
-from mynode.torture.history import Anomaly, MicroOperation, Operation, Outcome
+from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Outcome
 
 Version: TypeAlias = tuple[int, int | None]
 """A key and the value written last; None before the first."""
@@ -37,6 +42,7 @@ _WHY: Final = {
     "ww": "{a} wrote version {before} of key {key}, which {b} replaced by {after}",
     "wr": "{b} read version {before} of key {key}, which {a} wrote",
     "rw": "{a} read version {before} of key {key}, which {b} replaced by {after}",
+    "po": "{a} is an earlier part of the same transaction as {b}",
     "rt": "{a} had returned before {b} was called",
 }
 
@@ -50,6 +56,7 @@ class _Facts:
         last: the versions that their own transaction did not overwrite.
         readers: who read each version, apart from what a transaction had written itself.
         next: the versions that directly follow each version.
+        parts: pairs of consecutive parts of one transaction.
         anomalies: the anomalies that can be found without the graph.
     """
 
@@ -57,6 +64,7 @@ class _Facts:
     last: set[Version] = field(default_factory=set)
     readers: defaultdict[Version, list[Operation]] = field(default_factory=lambda: defaultdict(list))
     next: defaultdict[Version, set[Version]] = field(default_factory=lambda: defaultdict(set))
+    parts: list[tuple[Operation, Operation]] = field(default_factory=list)
     anomalies: list[Anomaly] = field(default_factory=list)
 
     def wrong(self, name: str, *operations: Operation, why: str) -> None:
@@ -66,7 +74,44 @@ class _Facts:
 
 def check_lists(history: Sequence[Operation]) -> list[Anomaly]:
     """Anomalies of transactions that append to lists ("append") and read them ("r")."""
-    facts = _facts(history, "append")
+    return _check_lists(history, _facts(history, "append"))
+
+
+def check_snapshots(history: Sequence[Operation]) -> list[Anomaly]:
+    """Like `check_lists`, but holds each transaction only to its own level.
+
+    READ COMMITTED has a snapshot for each read, and REPEATABLE READ one for all. Each snapshot must contain everything
+    that was committed before it. An append must continue the list that its transaction reads afterwards.
+    """
+    transactions = [[*_parts(operation)] for operation in history]
+    parts = [part for transaction in transactions for part in transaction]
+    facts = _facts(parts, "append")
+    facts.parts = [pair for transaction in transactions for pair in pairwise(transaction)]
+    return _check_lists(parts, facts)
+
+
+def _parts(operation: Operation) -> Iterator[Operation]:
+    """The snapshots and the commit. What is read after an append still holds at the commit, as the list is locked."""
+    if operation.outcome is not Outcome.OK or operation.level is Level.SERIALIZABLE:
+        yield operation
+        return
+    own: defaultdict[int, int] = defaultdict(int)
+    reads: list[MicroOperation] = []
+    commit: list[MicroOperation] = []
+    for kind, key, value in _steps(operation):
+        if kind == "append":
+            own[key] += 1
+        else:
+            seen = _numbers(value)
+            reads.append((kind, key, seen[: len(seen) - own[key]]))
+        if own[key]:
+            commit.append((kind, key, value))
+    for snapshot in [reads] if operation.level is Level.REPEATABLE_READ else [[read] for read in reads]:
+        yield replace(operation, function="snapshot", value=tuple(snapshot))
+    yield replace(operation, function="commit", value=tuple(commit))
+
+
+def _check_lists(history: Sequence[Operation], facts: _Facts) -> list[Anomaly]:
     longest: dict[int, tuple[int, ...]] = {}
     seen_by: dict[int, Operation] = {}
     for operation in _done(history):
@@ -183,6 +228,8 @@ def _graph(nodes: Sequence[Operation], facts: _Facts) -> Graph:
         if a is not None and b is not None and a != b:
             graph.add(a, Edge(b, kind, (*before, after[1])))
 
+    for earlier, later in facts.parts:
+        graph.add(number[id(earlier)], Edge(number[id(later)], "po"))
     for version in dict.fromkeys((*facts.readers, *facts.next)):
         writer = facts.writers.get(version)
         for reader in facts.readers.get(version, ()):

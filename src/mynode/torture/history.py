@@ -29,6 +29,14 @@ class Outcome(Enum):
     UNKNOWN = "info"
 
 
+class Level(Enum):
+    """An isolation level, as SQL spells it."""
+
+    SERIALIZABLE = "serializable"
+    REPEATABLE_READ = "repeatable read"
+    READ_COMMITTED = "read committed"
+
+
 @dataclass(slots=True, eq=False)
 class Operation:
     """One operation of a client.
@@ -39,6 +47,7 @@ class Operation:
         asked, value: its value when it was called and when it returned; they differ in what was read.
         called, returned: in nanoseconds since the start. What has not returned (`NEVER`) may still happen.
         client: the protocol, and what else may matter about the client.
+        sqlstate: why it failed, if the database said so.
     """
 
     process: int
@@ -49,13 +58,15 @@ class Operation:
     returned: int = NEVER
     outcome: Outcome = Outcome.UNKNOWN
     client: str = ""
+    level: Level = Level.SERIALIZABLE
+    sqlstate: str = ""
 
     def __str__(self) -> str:
         returned = "never" if self.returned == NEVER else f"{self.returned / 1e9:.4f} s"
         seen = self.value if self.outcome is Outcome.OK else self.asked
         return (
             f"{self.called / 1e9:.4f} s to {returned}, process {self.process} ({self.client or 'client'}): "
-            f"{self.function} {edn(seen)} {self.outcome.value}"
+            f"{self.function} {edn(seen)} {self.outcome.value} {self.sqlstate}".rstrip()
         )
 
 

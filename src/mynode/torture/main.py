@@ -24,11 +24,12 @@ from mynode.cluster.directory import ClusterPlan, write_joining_config, write_no
 from mynode.cluster.faults import Action, Fault, Faults
 from mynode.cluster.launcher import Launcher, node_command
 from mynode.cluster.terminal import Terminal
-from mynode.torture.clients import Clients
+from mynode.torture.clients import Clients, choose_workloads
 from mynode.torture.history import Anomaly, edn_lines
-from mynode.torture.nemesis import CLOCK, FAULTS, Nemesis
+from mynode.torture.nemesis import CLOCK, FAULTS, TRANSFER, Nemesis
 from mynode.torture.network import Network, open_network
 from mynode.torture.report import Run, page
+from mynode.torture.workloads import Workload
 from mynode.trio import connect
 
 NODES: Final = 5
@@ -65,16 +66,26 @@ class _Log(Terminal):
             self.surprises.append(Anomaly(f"internal error of node {node_id}", (), (line,)))
 
 
-def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] = (), namespaces: bool = False) -> int:
+def run_torture(
+    seconds: float,
+    seed: int,
+    out: Path,
+    *,
+    faults: Sequence[str] = (),
+    namespaces: bool = False,
+    workloads: Sequence[str] = (),
+) -> int:
     """Torture a cluster for some seconds and write the report; returns the exit code.
 
     Args:
         seed: decides which faults and operations come in which order. How fast the processes are is up to the machine.
         out: a directory for the page, the histories as EDN and the nodes' logs. The nodes' data is kept there if
             anything is wrong.
-        faults: names of the faults to inject; all if empty.
+        faults: names of the faults to inject; all if empty. With only leadership transfers, `check_calm` applies.
         namespaces: see `open_network`.
+        workloads: names of the workloads to run; all if empty.
     """
+    kinds = choose_workloads(workloads)
     possible = [name for name in FAULTS if name != CLOCK or _clock_library()]
     for name in faults:
         if name not in possible:
@@ -89,7 +100,7 @@ def run_torture(seconds: float, seed: int, out: Path, *, faults: Sequence[str] =
         (out / "nodes.log").open("w", encoding="utf-8") as stream,
         open_network([*range(1, NODES + 1), *SPARE], namespaces=namespaces) as network,
     ):
-        run = trio.run(_Torture(directory, seed, _Log(stream), faults or possible, network).run, seconds)
+        run = trio.run(_Torture(directory, seed, _Log(stream), faults or possible, network, kinds).run, seconds)
     for name, history in run.histories.items():
         (out / f"{name.replace(' ', '-')}.edn").write_text("\n".join([*edn_lines(history), ""]), "utf-8")
     (out / "report.html").write_text(page(run), "utf-8")
@@ -105,7 +116,16 @@ def _clock_library() -> Path | None:
 
 
 class _Torture:
-    def __init__(self, directory: Path, seed: int, log: _Log, faults: Sequence[str], network: Network) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        seed: int,
+        log: _Log,
+        faults: Sequence[str],
+        network: Network,
+        workloads: Sequence[type[Workload]],
+    ) -> None:
+        self._workloads = workloads
         self._network = network
         addresses = network.addresses
         self._everyone = ClusterPlan("torture", directory, addresses)
@@ -170,7 +190,8 @@ class _Torture:
             connect(",".join(map(str, addresses)), spread="round_robin") as client,
             connect(",".join(map(str, self._everyone.addresses))) as observer,
         ):
-            clients = Clients(client, open_stream, Random(self._random.random()))
+            is_calm = set(self._faults) == {TRANSFER}
+            clients = Clients(client, open_stream, Random(self._random.random()), self._workloads, is_calm=is_calm)
             nemesis = Nemesis(
                 observer,
                 self._everyone,
@@ -190,7 +211,7 @@ class _Torture:
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(partial(clients.work, CLIENTS, steady_writers=NODES))
                     await nemesis.run(self._faults, seconds)
-                    nursery.cancel_scope.cancel()
+                    clients.stop()
                 ended = clients.now()
                 say("all faults are repaired; reading everything")
                 await clients.read_everything(client)

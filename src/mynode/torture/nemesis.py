@@ -35,6 +35,7 @@ def _between(some: Nodes, others: Nodes) -> Links:
 MEMBERS: Final = "member replaced"
 CLOCK: Final = "clock wrong"
 PACKETS: Final = "packets lost"
+TRANSFER: Final = "leadership transferred"
 ALL_KILLED: Final = "all nodes killed"
 _OF_NODES: Final[Mapping[str, Callable[[Nodes], Fault]]] = {
     "leader killed": lambda nodes: Fault(Action.KILL, nodes[:1]),
@@ -53,7 +54,7 @@ _PARTITIONS: Final[Mapping[str, Callable[[Nodes], Links]]] = {
     "bridge": lambda nodes: _between(nodes[:2], nodes[3:]),  # only one node reaches both halves
     "ring": lambda nodes: [(node, nodes[index - far]) for index, node in enumerate(nodes) for far in (2, 3)],
 }
-FAULTS: Final = (*_OF_NODES, *_PARTITIONS, PACKETS, CLOCK, MEMBERS)
+FAULTS: Final = (*_OF_NODES, *_PARTITIONS, PACKETS, CLOCK, MEMBERS, TRANSFER)
 
 
 @dataclass(slots=True)
@@ -133,6 +134,8 @@ class Nemesis:
         try:
             if name == MEMBERS:
                 await self._replace(self._random.choice(nodes[:2]))
+            elif name == TRANSFER:
+                await self._operate("transfer-leader", str(nodes[1]))
             else:
                 with trio.move_on_after(self._random.uniform(*_HELD_S)):
                     await self._break(name, nodes)
@@ -176,14 +179,14 @@ class Nemesis:
         """Add a new node, then remove `leaving` for good."""
         joining = self._spare.pop()
         self._faults.act(Fault(Action.RESTART, (joining,)))
-        await self._change_members("add", f"{joining}={self._plan.members[joining]}")
+        await self._operate("members", "add", f"{joining}={self._plan.members[joining]}")
         self.members.append(joining)
-        await self._change_members("remove", str(leaving))
+        await self._operate("members", "remove", str(leaving))
         self.members.remove(leaving)
 
-    async def _change_members(self, *arguments: str) -> None:
-        """Run `mynode members` until it succeeds, as an operator would."""
-        command = [sys.executable, "-m", "mynode", "members", *arguments]
+    async def _operate(self, *arguments: str) -> None:
+        """Run a command of `mynode` until it succeeds, as an operator would."""
+        command = [sys.executable, "-m", "mynode", *arguments]
         command += [*(str(self._plan.members[node]) for node in self.members)]
         command += ["--cluster-token-file", str(self._plan.token_file)]
         while True:

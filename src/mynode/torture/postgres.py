@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import struct
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import aclosing, asynccontextmanager, suppress
 from random import Random
 from typing import Final, TypeAlias
 
@@ -13,6 +13,7 @@ import trio
 
 from mynode.base.errors import OutcomeUnknownError
 from mynode.torture.databases import Call, Database, Execute, NotDone, Rows, Unknown, not_done
+from mynode.torture.history import Level
 
 Connect: TypeAlias = Callable[[], Awaitable[trio.abc.Stream]]
 """Opens a connection to any node. Raises `OSError`."""
@@ -25,17 +26,22 @@ class PostgresDatabase(Database):
     """One connection, and a new one after each failure. One task uses it.
 
     It chooses at random whether it uses the simple or the extended protocol, whether it sends a transaction's
-    statements all at once, and whether it sets `statement_timeout` or just hangs up at its deadline.
+    statements all at once, and whether it sets `statement_timeout` and `lock_timeout` or just hangs up at its deadline.
+
+    Attributes:
+        notifications: the payloads that have arrived. The connection is read only while a statement runs.
     """
 
-    def __init__(self, connect: Connect, timeout_s: float, random: Random) -> None:
+    def __init__(self, connect: Connect, timeout_s: float, random: Random, level: Level = Level.SERIALIZABLE) -> None:
         self._connect = connect
         self._timeout_s = timeout_s
         self._random = random
         self._stream: trio.abc.Stream | None = None
         self._received = bytearray()
         self._is_idle = True
-        self.name = f"PostgreSQL, {timeout_s:g} s"
+        self.notifications: list[str] = []
+        self.level = level
+        self.name = f"PostgreSQL, {level.value}, {timeout_s:g} s"
 
     async def execute(self, sql: str, *parameters: int | str) -> Rows:
         """See `Database`."""
@@ -58,8 +64,20 @@ class PostgresDatabase(Database):
 
         await self._prepare()
         await execute("BEGIN")
-        yield execute
+        try:
+            yield execute
+        except NotDone:
+            if self._stream is not None:  # after a savepoint, a failed transaction still holds locks
+                with suppress(NotDone):
+                    await execute("ROLLBACK")
+            raise
         await self._run([("COMMIT", ())], commits=True)
+
+    @asynccontextmanager
+    async def session(self) -> AsyncIterator[Execute]:
+        """See `Database`."""
+        async with aclosing(self):
+            yield self.execute
 
     async def aclose(self) -> None:
         """Close the connection."""
@@ -71,9 +89,15 @@ class PostgresDatabase(Database):
     async def _prepare(self) -> None:
         """Connect, or roll back a transaction that has failed."""
         if self._stream is None:
-            timeout_ms = self._random.choice((0, round(500 * self._timeout_s)))
-            start = _message(b"", _VERSION + _texts("user", "mynode", "statement_timeout", str(timeout_ms), ""))
-            await self._exchange(start, commits=False)
+            settings = {
+                "user": "mynode",
+                "default_transaction_isolation": self.level.value,
+                "statement_timeout": self._random.choice((0, round(500 * self._timeout_s))),
+                "lock_timeout": self._random.choice((0, 0, 0, 30)),
+                "deadlock_timeout": self._random.choice((10, 200)),
+            }
+            pairs = b"".join(_texts(name, str(value)) for name, value in settings.items())
+            await self._exchange(_message(b"", _VERSION + pairs + b"\0"), commits=False)
         elif not self._is_idle:
             await self._run([("ROLLBACK", ())], commits=False)
 
@@ -112,6 +136,8 @@ class PostgresDatabase(Database):
                 case b"C":
                     results.append(rows)
                     rows = []
+                case b"A":
+                    self.notifications.append(body[4:].decode().split("\0")[1])
                 case b"E":
                     error = {field[0]: field[1:] for field in body.decode().split("\0") if field}
                 case b"Z":

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 from random import Random
 from typing import ClassVar, Final, TypeAlias
@@ -19,7 +20,7 @@ from mynode.torture.checkers import (
 )
 from mynode.torture.databases import Call, Database, NotDone, Rows, Surprise
 from mynode.torture.dependencies import check_lists, check_registers
-from mynode.torture.history import Anomaly, MicroOperation, Operation, Value
+from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Value
 
 Plan: TypeAlias = tuple[str, Value]
 """An operation's function and its argument."""
@@ -50,10 +51,14 @@ class Workload(ABC):
     Attributes:
         name: for the report, and for the name of the history's file.
         tables: statements that create what it needs.
+        levels: each operation runs at one of these.
+        refusals: the SQLSTATEs of the constraints that its operations may violate.
     """
 
     name: ClassVar[str]
     tables: ClassVar[Sequence[str]]
+    levels: ClassVar[Sequence[Level]] = (Level.SERIALIZABLE,)
+    refusals: ClassVar[Sequence[str]] = ()
 
     def __init__(self) -> None:
         self._numbers = count(1)
@@ -123,6 +128,14 @@ class _Transactions(Workload):
     def _write(self, key: int, value: int) -> Call: ...
 
 
+def list_tables(table: str) -> Sequence[str]:
+    """Statements that create the tables of `Lists`."""
+    return (
+        f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, elements TEXT NOT NULL)",
+        f"CREATE TABLE {table}_item (list INTEGER, position INTEGER, element INTEGER, PRIMARY KEY (list, position))",
+    )
+
+
 class Lists(_Transactions):
     """Transactions append to lists and read them. Even-numbered lists are texts in one row; odd ones have a row per
     element.
@@ -130,29 +143,29 @@ class Lists(_Transactions):
 
     name = "list-append"
     write = "append"
-    tables = (
-        "CREATE TABLE list (id INTEGER PRIMARY KEY, elements TEXT NOT NULL)",
-        "CREATE TABLE item (list INTEGER, position INTEGER, element INTEGER NOT NULL, PRIMARY KEY (list, position))",
-    )
+    table = "list"
+    tables: ClassVar[Sequence[str]] = list_tables(table)
+    refusals = ("23505",)  # two transactions chose the same position
 
     def choose(self, random: Random) -> Plan:
-        if random.random() < 0.4:  # single statements that conflict go to the hot lane
+        if random.random() < 0.4:  # single statements that conflict run in batches
             return "txn", tuple(self._writing(self._keys.take(random)))
         return super().choose(random)
 
     def _read(self, key: int) -> Call:
         if key % 2:
-            return "SELECT element FROM item WHERE list = $1 ORDER BY position", (key,)
-        return "SELECT elements FROM list WHERE id = $1", (key,)
+            return f"SELECT element FROM {self.table}_item WHERE list = $1 ORDER BY position", (key,)
+        return f"SELECT elements FROM {self.table} WHERE id = $1", (key,)
 
     def _value(self, rows: Rows) -> Value:
         return tuple(int(element) for (elements,) in rows for element in str(elements).split(","))
 
     def _write(self, key: int, value: int) -> Call:
         if key % 2:
-            return "INSERT INTO item VALUES ($1, (SELECT count(*) FROM item WHERE list = $1), $2)", (key, value)
-        longer = "list.elements || ',' || excluded.elements"
-        return f"INSERT INTO list VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET elements = {longer}", (key, str(value))
+            items = f"{self.table}_item"
+            return f"INSERT INTO {items} VALUES ($1, (SELECT count(*) FROM {items} WHERE list = $1), $2)", (key, value)
+        longer = f"elements = {self.table}.elements || ',' || excluded.elements"
+        return f"INSERT INTO {self.table} VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET {longer}", (key, str(value))
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_lists(history)
@@ -360,7 +373,9 @@ class OnCall(Workload):
     """Two doctors are on call, and each leaves if the other has not. What each reads, the other one writes."""
 
     name = "write skew"
+    table = "absent"
     tables = ("CREATE TABLE absent (pair INTEGER, doctor INTEGER, PRIMARY KEY (pair, doctor))",)
+    locking = ""
 
     def choose(self, random: Random) -> Plan:
         number = next(self._numbers)
@@ -370,9 +385,9 @@ class OnCall(Workload):
         assert isinstance(asked, tuple)
         pair, doctor, _ = asked
         async with database.transaction() as execute:
-            may_leave = not await execute("SELECT doctor FROM absent WHERE pair = $1", pair)
+            may_leave = not await execute(f"SELECT doctor FROM {self.table} WHERE pair = $1 {self.locking}", pair)
             if may_leave:
-                await execute("INSERT INTO absent VALUES ($1, $2)", pair, doctor)
+                await execute(f"INSERT INTO {self.table} VALUES ($1, $2)", pair, doctor)
         return pair, doctor, may_leave
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
@@ -387,17 +402,22 @@ class SchemaChanges(Workload):
     _CHANGES: ClassVar = {
         "add-column": "ALTER TABLE {} ADD COLUMN IF NOT EXISTS extra INTEGER DEFAULT 7",
         "drop-column": "ALTER TABLE {} DROP COLUMN IF EXISTS extra",
-        "create-index": "CREATE INDEX IF NOT EXISTS by_set ON {} (set_id)",
-        "drop-index": "DROP INDEX IF EXISTS by_set",
+        "create-index": "CREATE INDEX IF NOT EXISTS {0}_by_{1} ON {0} ({1})",
+        "drop-index": "DROP INDEX IF EXISTS {0}_by_{1}",
     }
 
+    def __init__(self, others: Iterable[Workload] = ()) -> None:
+        super().__init__()
+        statements = "\n".join(sql for workload in others for sql in workload.tables)
+        self._first_columns: list[tuple[str, str]] = re.findall(r"CREATE TABLE (\w+) \((\w+)", statements)
+
     def choose(self, random: Random) -> Plan:
-        change = random.choice([*self._CHANGES])
-        return change, "element" if "index" in change else random.choice(("list", "cell", "account", "element"))
+        return random.choice([*self._CHANGES]), random.choice(self._first_columns)
 
     async def run(self, database: Database, function: str, asked: Value) -> Value:
+        assert isinstance(asked, tuple)
         try:
-            await database.execute(self._CHANGES[function].format(asked))
+            await database.execute(self._CHANGES[function].format(*asked))
         except Surprise as error:
             if "dropped while it was built" in str(error):  # by another client
                 raise NotDone(str(error)) from error

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from mynode.torture.dependencies import check_lists, check_registers
-from mynode.torture.history import Anomaly, Operation, Outcome
+from mynode.torture.dependencies import check_lists, check_registers, check_snapshots
+from mynode.torture.history import Anomaly, Level, Operation, Outcome
 from mynode.torture.workloads import Lists, Registers
 
 ALWAYS = (0, 1_000)
@@ -77,6 +77,33 @@ def test_anomalies_from_the_papers_are_named(history: Sequence[Operation], name:
 )
 def test_registers_show_them_too(history: Sequence[Operation], name: str) -> None:
     assert name in [anomaly.name for anomaly in check_registers(history)]
+
+
+@pytest.mark.parametrize(
+    ("history", "allowed_at"),
+    [
+        ([txn("rx ay1 ry1"), txn("ry ax1"), txn("rx1 ry1")], "repeatable read, read committed"),  # write skew
+        ([txn("ax1 ay1"), txn("rx ry1")], "read committed"),  # read skew
+        ([txn("ax1"), txn("rx rx1")], "read committed"),  # non-repeatable read
+        ([txn("ax1"), txn("rx ax2 rx12")], "read committed"),  # the second writer waits, and continues
+        ([txn("ax1"), txn("ay1"), txn("rx1 ry"), txn("rx ry1")], "read committed"),  # long fork, with fresh reads
+        ([txn("ax1"), txn("ay1"), txn("rx1 ry"), txn("ry1 rx")], ""),  # long fork
+        ([txn("ax1 rx1"), txn("ax2 rx2"), txn("rx12")], ""),  # the second writer did not wait
+        ([txn("ax1"), txn("rx1 rx")], ""),  # a read goes back
+        ([txn("ax1 ay1"), txn("rx1 ry")], ""),  # a transaction that was seen vanishes
+        ([txn("ax1 ay1"), txn("ax2 ay2"), txn("rx12 ry21")], ""),  # dirty write
+        ([txn("ax1", outcome=Outcome.FAILED), txn("rx1")], ""),  # dirty read
+        ([txn("ax1 ax2"), txn("rx1"), txn("rx12")], ""),  # intermediate read
+        ([txn("ax1 ry1"), txn("ay1 rx1")], ""),  # each reads the other's write
+        ([txn("ax1", (0, 1)), txn("rx", (2, 3))], ""),  # stale read
+        ([txn("ax1 rx")], ""),  # its own write is missing
+    ],
+)
+def test_each_level_allows_only_its_own_anomalies(history, allowed_at):
+    for level in Level:
+        for operation in history:
+            operation.level = level
+        assert (not check_snapshots(history)) == (level.value in allowed_at), level
 
 
 def test_an_anomaly_is_the_smallest_history_with_reasons() -> None:
