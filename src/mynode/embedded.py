@@ -89,4 +89,5 @@ async def open_embedded(directory: Path) -> AsyncIterator[EmbeddedTransport]:
             finally:
                 with trio.move_on_after(STOP_TIMEOUT_S, shield=True):
                     await node.front.stop()
+                    await node.errands.numbers.release_all()
                 nursery.cancel_scope.cancel()

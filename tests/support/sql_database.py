@@ -7,19 +7,18 @@ from datetime import UTC, datetime
 from random import Random
 from typing import Final
 
-from mynode.base.errors import InvariantViolation
 from mynode.base.invariant import invariant
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.mvcc.counters import drawn
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
-from mynode.relation.counters import Numbers, NumbersNeeded, counter_key
+from mynode.relation.counters import Numbers
 from mynode.sql.engine import ExecutionContext, SqlEngine
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.plan.result import ColumnInfo, Completion
 from mynode.storage.tree import Tree
 from mynode.values.types import Row
+from tests.support.local_numbers import LocalNumbers
 
 _NOW: Final = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
 
@@ -44,6 +43,7 @@ class SqlDatabase:
     def __init__(self, *, seed: int = 1, counts_rows: bool = True, without_rule: Rule | None = None) -> None:
         self.engine = SqlEngine(counts_rows=counts_rows, without_rule=without_rule)
         self.view = ReadView(0, Tree.empty())
+        self.engine.numbers.source = LocalNumbers(lambda: self.view, self.commit)
         self.last = Transaction(self.view)
         self._random = Random(seed)
         self._last_numbers: dict[int, int] = {}
@@ -61,27 +61,6 @@ class SqlDatabase:
 
     def run(self, transaction: Transaction, sql: str, parameters: Row = ()) -> Result:
         """Run a statement in a transaction that stays open."""
-        while True:
-            savepoint = transaction.writes.savepoint()
-            try:
-                return self._run(transaction, sql, parameters)
-            except NumbersNeeded as needed:
-                transaction.writes.rollback_to(savepoint)
-                self._draw(needed)
-            finally:
-                transaction.writes.release(savepoint)
-
-    def _draw(self, needed: NumbersNeeded) -> None:
-        drawing, key = Transaction(self.view), counter_key(needed.counter)
-        found = drawn(drawing.get(key), needed.count)
-        if found is None:
-            raise InvariantViolation("no test uses up a counter")
-        first, record = found
-        drawing.put(key, record)
-        self.commit(drawing)
-        self.engine.numbers.add(needed.counter, range(first, first + needed.count))
-
-    def _run(self, transaction: Transaction, sql: str, parameters: Row) -> Result:
         prepared = self.engine.prepare(self.engine.parse(sql), transaction, parameters)
         numbers = Numbers(self.engine.numbers, self._last_numbers)
         context = ExecutionContext(transaction, parameters, _NOW, self._random, numbers=numbers, stopwatch=lambda: 0.0)

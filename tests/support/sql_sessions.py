@@ -17,7 +17,7 @@ from mynode.base.errors import InvariantViolation, MyNodeError, OutcomeUnknownEr
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant
 from mynode.base.pausing import Pause, paced
-from mynode.machine.commands import Command, encode_command
+from mynode.machine.commands import Command, TransactionCommand, encode_command
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
@@ -46,6 +46,7 @@ from mynode.session.session import Session
 from mynode.session.standing import Standings
 from mynode.session.steps import Steps
 from mynode.sql.engine import SqlEngine
+from tests.support.local_numbers import LocalNumbers
 from tests.support.page_engine import memory_engine
 
 Effect = TypeVar("Effect")
@@ -68,6 +69,7 @@ class SessionDatabase:
 
     def __init__(self, *, random: Random | None = None, machine: Machine | None = None) -> None:
         self.engine = SqlEngine()
+        self.numbers = self.engine.numbers.source = LocalNumbers(lambda: self._views[-1], self._store)
         self.standings = Standings()
         self.machine = machine or Machine(memory_engine())
         self.loses_outcomes = False
@@ -91,6 +93,12 @@ class SessionDatabase:
         if outcome is None:
             raise InvariantViolation("a command has an outcome")
         return outcome
+
+    def _store(self, transaction):
+        version = transaction.version
+        writes = transaction.writes.in_order()
+        self.proposals += 1
+        self.apply(TransactionCommand(b"n" * 16, version + 1, version, version, transaction.reads, writes, b""))
 
     def perform(self, effect: SessionEffect) -> Answer:
         match effect:

@@ -1,22 +1,240 @@
-"""Carries out what functions ask of the node in the middle of a statement; see `base.pausing.wait_for`."""
+"""errands: carries out what functions ask of the cluster in the middle of a statement (`base.pausing.wait_for`).
+
+    nextval ─► wait_for ─► sql_session ─► errands ─── ErrandRequest ──► errands ─► numbers      on the leader
+                                                  ◄── ErrandResponse ──
+
+The requests and responses that wait together share a frame. Either can be lost, so the asker has a time limit.
+"""
 
 from __future__ import annotations
 
-import trio
+from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
+from random import Random
+from typing import Any, Final, TypeAlias, assert_never
 
+import trio
+from trio_util import AsyncValue
+
+from mynode.actors.errand_messages import (
+    ErrandMessage,
+    ErrandRequest,
+    ErrandResponse,
+    Failed,
+    NotHere,
+    PeerErrand,
+    Result,
+)
+from mynode.actors.links import PeerLinks
+from mynode.actors.mailbox import Inbox, Reply
+from mynode.actors.numbers import DrawTask, NumbersActor, NumberTask
+from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
+from mynode.base.frozen import Frozen
+from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
-from mynode.base.pausing import Errand
-from mynode.session.effects import Answer
+from mynode.base.limits import MAX_PEERS, MAX_SESSIONS
+from mynode.base.pausing import Errand, wait_for
+from mynode.raft.effects import LeaderChange
+from mynode.relation.counter_records import (
+    CounterErrand,
+    Grant,
+    ReadState,
+    ReturnNumbers,
+    SequenceState,
+    TakeNumbers,
+    WriteState,
+)
 from mynode.sql.functions.sleeping import Sleep
 
+ANSWER_PATIENCE_S: Final = 2.0
+"""After this time, a request or its response counts as lost."""
+_ASK_AGAIN_S: Final = 0.02
+_INBOX: Final = 2 * MAX_PEERS * MAX_SESSIONS
+_NOT_HERE: Final = NotHere()
 
-class Errands:
-    """Hands each errand to the actor that is responsible for it. All sessions of a node share this object."""
 
-    async def perform(self, errand: Errand) -> Answer:
+class _Ask(Frozen):
+    node: NodeId
+    errand: PeerErrand
+    reply: Reply[Result] | None
+
+
+class _FromPeer(Frozen):
+    sender: NodeId
+    message: ErrandMessage
+
+
+class _ToPeer(Frozen):
+    receiver: NodeId
+    response: ErrandResponse
+
+
+class _LeaderChanged(Frozen):
+    pass
+
+
+_Message: TypeAlias = _Ask | _FromPeer | _ToPeer | _LeaderChanged
+
+
+class ErrandsActor:
+    """Takes each errand to the node and the actor that is responsible for it. Also the node's `NumberSource`.
+
+    Args:
+        is_available: returns whether all members understand errands.
+
+    Invariant: `_asked` has the requests to other nodes that have no response yet.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        *,
+        access: StateAccess,
+        links: PeerLinks,
+        leader: AsyncValue[LeaderChange | None],
+        is_available: Callable[[], bool],
+        random: Random,
+    ) -> None:
+        self._node_id = node_id
+        self._access = access
+        self._links = links
+        self._leader = leader
+        self._random = random
+        self._inbox: Inbox[_Message] = Inbox(_INBOX)
+        self._asked: dict[int, _Ask] = {}
+        self._number = 0
+        self.numbers = NumbersActor(access=access, leader=leader, random=random)
+        self.is_available = is_available
+        self.take = self.numbers.take
+
+    # --- called by statements -----------------------------------------------------------------------------------------
+
+    async def perform(self, errand: Errand) -> Any:
         """Wait for the errand's result. The wait can be cancelled at any time."""
         match errand:
             case Sleep(seconds):
-                await trio.sleep(seconds)
-                return None
+                return await trio.sleep(seconds)
+            case TakeNumbers() | ReadState() | WriteState():
+                return await self._ask_leader(errand)
         return unreachable(f"no actor is responsible for {errand}")
+
+    def is_here(self) -> bool:
+        """See `NumberSource`."""
+        return self.numbers.keeper() is not None
+
+    def ask(self, errand: CounterErrand) -> Grant | SequenceState:
+        """See `NumberSource`."""
+        result: Grant | SequenceState = wait_for(errand)
+        return result
+
+    def give_back(self, returned: ReturnNumbers) -> None:
+        """See `NumberSource`."""
+        if self.is_here():
+            self.numbers.take_back(returned)
+        elif (change := self._leader.value) is not None and change.leader is not None:
+            self._inbox.post(_Ask(change.leader, returned, None))
+
+    async def _ask_leader(self, errand: CounterErrand) -> Result:
+        """Ask until a leader answers. Only the last request counts, so an earlier one cannot take effect after it."""
+        deadline = trio.current_time() + OUTCOME_PATIENCE_S
+        was_sent = False
+        try:
+            while trio.current_time() < deadline:
+                result: Result = _NOT_HERE
+                if not self.is_available():
+                    result = await self._draw(errand) if isinstance(errand, TakeNumbers) else result
+                elif (change := self._leader.value) is not None and change.leader is not None:
+                    was_sent = True
+                    result = await self._ask(change.leader, errand)
+                if isinstance(result, Failed):
+                    was_sent = False
+                    raise result.to_error()
+                if not isinstance(result, NotHere):
+                    return result
+                await trio.sleep(_ASK_AGAIN_S)
+                await self._access.open_fresh_view()  # This waits for a leader, and fails without a quorum.
+            raise NoQuorumError(
+                "no quorum: the leader did not answer for the sequence in time",
+                hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
+            )
+        except MyNodeError as error:
+            if was_sent and isinstance(errand, WriteState) and errand.state is not None:
+                raise OutcomeUnknownError(f"setval was not confirmed and may still be applied: {error}") from error
+            raise
+
+    async def _draw(self, errand: TakeNumbers) -> Result:
+        """Draw in the task of numbers, because the wait for a proposal cannot be cancelled."""
+        reply: Reply[Result] = Reply()
+        return await reply.wait() if self.numbers.inbox.post(DrawTask(errand, reply.answer)) else _NOT_HERE
+
+    async def _ask(self, node: NodeId, errand: PeerErrand) -> Result:
+        reply: Reply[Result] = Reply()
+        if self._inbox.post(_Ask(node, errand, reply)):
+            with trio.move_on_after(OUTCOME_PATIENCE_S if node == self._node_id else ANSWER_PATIENCE_S):
+                return await reply.wait()
+        return _NOT_HERE
+
+    # --- the actor ----------------------------------------------------------------------------------------------------
+
+    def receive(self, sender: NodeId, message: ErrandMessage) -> None:
+        """Take a message from another node, or drop it if the inbox is full."""
+        self._inbox.post(_FromPeer(sender, message))
+
+    async def run(self) -> None:
+        """Run the actor until it is cancelled."""
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self.numbers.run)
+            nursery.start_soon(self._follow_leader)
+            while True:
+                outgoing: defaultdict[NodeId, list[ErrandMessage]] = defaultdict(list)
+                for message in await self._inbox.drain():
+                    self._handle(message, outgoing)
+                for peer, messages in outgoing.items():
+                    self._links.post(peer, tuple(messages))
+                if len(self._asked) > _INBOX:
+                    self._give_up(lambda ask: ask.reply is not None and ask.reply.abandoned)
+
+    async def _follow_leader(self) -> None:
+        async for _ in self._leader.eventual_values():
+            if self._asked:
+                self._inbox.post(_LeaderChanged())
+
+    def _handle(self, message: _Message, outgoing: defaultdict[NodeId, list[ErrandMessage]]) -> None:
+        match message:
+            case _Ask(node, errand, reply) if node == self._node_id:
+                self._carry_out(errand, (lambda _: None) if reply is None else reply.answer)
+            case _Ask(node, errand, reply):
+                # A random start keeps a response to this node's previous process from matching.
+                self._number = (self._number or self._random.getrandbits(62)) + 1
+                outgoing[node].append(ErrandRequest(self._number, errand))
+                if reply is not None:
+                    self._asked[self._number] = message
+            case _FromPeer(sender, received):
+                if isinstance(received, ErrandRequest):
+                    self._carry_out(received.errand, partial(self._respond, sender, received.number))
+                elif (ask := self._asked.pop(received.number, None)) and ask.reply is not None:
+                    ask.reply.answer(received.result)
+            case _ToPeer(receiver, response):
+                outgoing[receiver].append(response)
+            case _LeaderChanged():
+                leader = self._leader.value and self._leader.value.leader
+                self._give_up(lambda ask: isinstance(ask.errand, CounterErrand) and ask.node != leader)
+            case _:
+                assert_never(message)
+
+    def _give_up(self, is_hopeless: Callable[[_Ask], bool]) -> None:
+        for number, ask in list(self._asked.items()):
+            if is_hopeless(ask) and ask.reply is not None:
+                del self._asked[number]
+                ask.reply.answer(_NOT_HERE)
+
+    def _respond(self, peer: NodeId, number: int, result: Result) -> None:
+        self._inbox.post(_ToPeer(peer, ErrandResponse(number, result)))
+
+    def _carry_out(self, errand: PeerErrand, answer: Callable[[Result], object]) -> None:
+        if isinstance(errand, ReturnNumbers):
+            self.numbers.inbox.post(errand)
+        elif not self.numbers.inbox.post(NumberTask(errand, answer)):
+            answer(_NOT_HERE)

@@ -13,6 +13,7 @@ import trio
 from trio_util import AsyncValue
 
 from mynode.actors.driving import back_off, drive
+from mynode.actors.errands import ErrandsActor
 from mynode.actors.links import PeerLinks
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.protocol import LaneTask, PeerAsk
@@ -20,7 +21,7 @@ from mynode.actors.state_access import StateAccess
 from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LANE_PATIENCE_MS, LANE_PRECEDENCE_PATIENCE_MS, LANE_STATEMENTS
-from mynode.base.pausing import Pause, paced
+from mynode.base.pausing import Errand, Pause, paced
 from mynode.raft.effects import LeaderChange
 from mynode.session.api import StatementRequest
 from mynode.session.effects import Answer, Backoff, GoFirst, HeadStart, OpenView, Propose, SessionEffect
@@ -45,6 +46,7 @@ class HotLaneActor:
         links: PeerLinks,
         leader: AsyncValue[LeaderChange | None],
         random: Random,
+        errands: ErrandsActor,
     ) -> None:
         self._node_id = node_id
         self._lane = lane
@@ -53,6 +55,7 @@ class HotLaneActor:
         self._links = links
         self._leader = leader
         self._random = random
+        self._errands = errands
         self._waiting: deque[LaneTask] = deque()
         self._head_starts: list[HeadStart] = []
 
@@ -95,7 +98,7 @@ class HotLaneActor:
         for peer, messages in by_peer.items():
             self._links.post(peer, tuple(messages))
 
-    async def _perform(self, effect: SessionEffect | Pause) -> Answer:
+    async def _perform(self, effect: SessionEffect | Pause | Errand) -> Answer:
         match effect:
             case OpenView(at_least):
                 return await self._access.open_view(at_least)
@@ -108,6 +111,9 @@ class HotLaneActor:
             case Backoff(attempt):
                 await back_off(attempt, self._random)
                 return None
+            case Errand():
+                result: Answer = await self._errands.perform(effect)
+                return result
             case Pause():
                 self._lane.end_turn()
                 await trio.lowlevel.checkpoint()

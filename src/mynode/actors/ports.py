@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol, TypeAlias
 
+from mynode.actors.errand_messages import ErrandMessage
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, Term
@@ -251,7 +252,9 @@ class TraceResponse(Frozen):
 
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
-PeerMessage: TypeAlias = Message | LaneMessage | PrecedenceMessage | ClaimMessage | TraceMessage | ClockReading
+PeerMessage: TypeAlias = (
+    Message | LaneMessage | PrecedenceMessage | ClaimMessage | TraceMessage | ClockReading | ErrandMessage
+)
 """All messages between nodes: Raft, the hot lane, precedence, claims, traces and the cluster clock."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""

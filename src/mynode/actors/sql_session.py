@@ -13,7 +13,7 @@ import trio
 
 from mynode.actors.alarms import Alarms
 from mynode.actors.driving import back_off, drive
-from mynode.actors.errands import Errands
+from mynode.actors.errands import ErrandsActor
 from mynode.actors.health import Health, Trouble
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.protocol import Connection, LaneAsk, RouterMessage, Ticket
@@ -127,7 +127,7 @@ class SqlSessionActor:
         alarms: Alarms,
         health: Health,
         tracer: Tracer,
-        errands: Errands,
+        errands: ErrandsActor,
     ) -> None:
         self._session = session
         self._inbox = inbox
@@ -513,7 +513,8 @@ class SqlSessionActor:
                 self._seat = self._seat or Seat(self._end_for_memory)
                 await self._turns.next(self._seat)
             case Errand():
-                return await self._errands.perform(effect)
+                result: Answer = await self._errands.perform(effect)
+                return result
             case Backoff(attempt):
                 await back_off(attempt, self._random)
             case _:

@@ -57,13 +57,13 @@ MAX_NODE_PREPARED_BYTES: Final = 64 * MIB
 """The texts and names of the prepared statements of all sessions of a node."""
 MAX_SESSION_STATE_BYTES: Final = 2 * MIB
 """A session's settings and prepared statements. They are sent with its next statement when it moves to another node."""
-FIRST_COUNTER_BLOCK: Final = 16
-LARGEST_COUNTER_BLOCK: Final = 1_024
-"""A node draws the numbers of an identity column in blocks, which grow from the first size to the largest."""
+FIRST_COUNTER_BLOCK: Final = 32
+LARGEST_COUNTER_BLOCK: Final = 4_096
+"""The leader reserves the numbers of a sequence in blocks, which grow from the first size to the largest."""
 MAX_COUNTER_BLOCK: Final = 2**31
-"""How many numbers one statement can draw at once."""
+"""How many numbers one entry can draw at once."""
 COUNTERS_IN_MEMORY: Final = 1_024
-"""The number of identity columns for which a node keeps unused numbers."""
+"""The number of sequences for which a node keeps unused numbers."""
 MAX_RESULT_ROW_BYTES: Final = 2 * MAX_ROW_BYTES
 """The approximate size in memory of a row that a query returns."""
 ROWS_PER_BATCH: Final = 256

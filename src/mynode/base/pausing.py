@@ -8,7 +8,7 @@ few milliseconds, the call first lets other tasks run; it raises an error if the
       └─ runs other tasks ◄──┴──────────── switches back, and the stack stays as it is ◄─┘
 
 A greenlet is a separate call stack in the same thread. Nothing runs in parallel, and other tasks can run only at calls
-of `pause_if_due` and `wait_for`. Work in a greenlet must never call Trio.
+of `pause_if_due` and `wait_for`. Work in a greenlet must never wait with Trio.
 
 `wait_for` uses the same switch for any other effect. So a function such as `nextval` can wait for the node, although
 its callers are not generators.
@@ -17,11 +17,11 @@ its callers are not generators.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import chain, count, islice
 from time import perf_counter
-from typing import Any, Final, NoReturn, TypeVar, TypeVarTuple
+from typing import Any, Final, NoReturn, Protocol, TypeVar, TypeVarTuple
 
 from greenlet import GreenletExit, getcurrent, greenlet
 
@@ -73,6 +73,7 @@ class Pause(Frozen):
 
 _PAUSE: Final = Pause()
 _DONE: Final = object()
+_NO_LOANS: Final[Mapping[object, Any]] = {}
 
 
 def pause_if_due() -> None:
@@ -144,6 +145,31 @@ def in_place(steps: Generator[Any, Any, T]) -> T:
         return result
 
 
+class Loan(Protocol):
+    """Something that work should hold only while it computes; see `borrowed`."""
+
+    def give_back(self) -> None:
+        """Return what is unused. The work may go on, and borrow more."""
+
+
+Lent = TypeVar("Lent", bound=Loan)
+
+
+def borrowed(make: Callable[[], Lent]) -> Lent:
+    """The running work's object from `make`, which is called once.
+
+    Its `give_back` is called whenever the work's generator yields an effect, and when it ends. Outside `paced`, each
+    call returns a new object.
+    """
+    worker = getcurrent()
+    if not isinstance(worker, _Worker):
+        return make()
+    if make not in worker.loans:
+        worker.loans = {**worker.loans, make: make()}
+    loan: Lent = worker.loans[make]
+    return loan
+
+
 def with_pauses(items: Iterable[T]) -> Iterator[T]:
     """The same items, with calls of `pause_if_due` in between, for loops inside C functions such as `set(items)`.
 
@@ -193,6 +219,7 @@ class _Worker(greenlet):
         due: when its turn ends.
         result: what the last generator returned.
         error: what the last generator raised instead.
+        loans: see `borrowed`.
         end: the reason why the statement was ended during a pause in `empty`, until it can be raised.
     """
 
@@ -200,6 +227,7 @@ class _Worker(greenlet):
     result: Any = None
     error: BaseException | None = None
     end: BaseException | None = None
+    loans: Mapping[object, Any] = _NO_LOANS
 
     def pause_if_due(self) -> None:
         self._raise_end()
@@ -229,6 +257,9 @@ class _Worker(greenlet):
                 return
             except BaseException as error:
                 self.error = error
+            if self.loans:
+                self._give_back()
+                self.loans = _NO_LOANS
             del steps
             steps = self.parent.switch(_DONE)
 
@@ -237,6 +268,8 @@ class _Worker(greenlet):
         switch, send = self.parent.switch, steps.send
         effect = send(None)
         while True:
+            if self.loans:
+                self._give_back()
             try:
                 self._raise_end()
                 answer = switch(effect)
@@ -244,6 +277,10 @@ class _Worker(greenlet):
                 effect = steps.throw(error)
             else:
                 effect = send(answer)
+
+    def _give_back(self) -> None:
+        for loan in self.loans.values():
+            loan.give_back()
 
     def _raise_end(self) -> None:
         if self.end is not None:

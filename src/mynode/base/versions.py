@@ -4,6 +4,7 @@
 |--------|-------------------------------------------------------------|
 | 1      |                                                             |
 | 2      | transactions in parts (`machine.commands.PartCommand`)      |
+| 3      | states of sequences (`relation.counter_records`)            |
 
 While nodes are upgraded one by one, some of them still run the old program. So each node tells the others its format,
 and writes nothing into the log that one of them cannot read.
@@ -17,7 +18,8 @@ from mynode import __version__
 
 POSTGRESQL_VERSION: Final = "15.18"
 POSTGRESQL_VERSION_NUMBER: Final = 150_018
-FORMAT: Final = 2
+FORMAT: Final = 3
 """The newest format that this program reads and writes."""
 PARTS_FORMAT: Final = 2
+SIGNALS_FORMAT: Final = 3
 SERVER_VERSION: Final = f"{POSTGRESQL_VERSION} (MyNode {__version__})"

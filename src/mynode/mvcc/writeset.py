@@ -87,6 +87,11 @@ class WriteSet:
             insort(self._sorted_keys, key)
         self.values[key] = value
 
+    def overwrite(self, key: bytes, value: bytes) -> None:
+        """Replace the value of a written key by one of the same length. No savepoint undoes this alone."""
+        invariant(len(value) == len(self.values[key] or b""), "the size of the write set stays the same")
+        self.values[key] = value
+
     @property
     def savepoints(self) -> int:
         """The number of savepoints."""

@@ -16,7 +16,8 @@ import trio
 
 from mynode.actors.alarms import Alarms
 from mynode.actors.checkpointer import CheckpointerActor
-from mynode.actors.errands import Errands
+from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
+from mynode.actors.errands import ErrandsActor
 from mynode.actors.groups import GroupsActor
 from mynode.actors.health import Health
 from mynode.actors.hot_lane import HotLaneActor
@@ -98,6 +99,7 @@ from mynode.base.limits import (
     MAX_SESSIONS,
     PEER_INBOX_MESSAGES,
 )
+from mynode.base.versions import SIGNALS_FORMAT
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.view import ReadView
 from mynode.node.files import NodeFiles
@@ -204,7 +206,6 @@ class Node:
         self.standings = Standings(self.measures, identity.node_id)
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
         self._make_lane()
-        self._errands = Errands()
         self._make_gauges(files)
         self.front = self._make_front()
 
@@ -299,6 +300,14 @@ class Node:
             all_read=self._all_read,
             alarms=self._alarms,
         )
+        self._engine.numbers.source = self.errands = ErrandsActor(
+            self._identity.node_id,
+            access=self._access,
+            links=self._links,
+            leader=self.raft.leader,
+            is_available=lambda: self._all_read(SIGNALS_FORMAT),
+            random=self._surroundings.random,
+        )
         self._router_inbox: Inbox[RouterMessage] = Inbox(ROUTER_INBOX)
         lane_inbox: Inbox[LaneTask] = Inbox(LANE_INBOX)
         node_id, leader = self._identity.node_id, self.raft.leader
@@ -315,6 +324,7 @@ class Node:
             links=self._links,
             leader=leader,
             random=around.random,
+            errands=self.errands,
         )
 
     def _restore_core(self, files: NodeFiles) -> RaftCore:
@@ -386,7 +396,7 @@ class Node:
             alarms=self._alarms,
             health=self.health,
             tracer=self.tracer,
-            errands=self._errands,
+            errands=self.errands,
         )
 
     # --- running -----------------------------------------------------------------------------------------------------
@@ -403,6 +413,7 @@ class Node:
             nursery.start_soon(
                 GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns, alarms=self._alarms).run
             )
+            nursery.start_soon(self.errands.run)
             nursery.start_soon(self.front.run)
             nursery.start_soon(self._ticker.run, self.raft.tick)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)
@@ -440,6 +451,8 @@ class Node:
             match message:
                 case LaneRequest() | LaneResponse():
                     for_lane.append(message)
+                case ErrandRequest() | ErrandResponse():
+                    self.errands.receive(sender, message)
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
                 case TraceRequest() | TraceResponse():
@@ -533,6 +546,7 @@ class Node:
 
     async def transfer_leadership(self, to: NodeId | None) -> NodeId:
         """See `ClusterPort.transfer_leadership`."""
+        await self.errands.numbers.release_all()
         reply: Reply[NodeId] = Reply()
         if not self._raft_inbox.post(TransferAsk(to, reply), leave=RAFT_RESERVED):
             raise ShuttingDownError("the node is stopping, or too busy to hand leadership over")

@@ -30,7 +30,7 @@ from mynode.relation.catalog_codec import (
     encode_table,
     encode_view,
 )
-from mynode.relation.counters import counter_key
+from mynode.relation.counter_records import count_record, counter_key
 from mynode.relation.defaults import Defaults, decode_defaults, mark_if_new
 from mynode.relation.keys import (
     ABOVE,
@@ -454,7 +454,7 @@ def create_sequence(transaction: Transaction, draft: Sequence) -> Sequence:
     if transaction.get(table_record_key(draft.key, transaction.database)) is not None:
         raise DuplicateTableError(f'relation "{draft.name}" already exists')
     _need_temporary(transaction, draft.schema)
-    sequence_id = new_id(transaction)
+    sequence_id = _new_counter(transaction)
     sequence = with_owner(transaction, replace(draft, id=sequence_id, counter=sequence_id))
     put_sequence(transaction, sequence)
     return sequence
@@ -493,16 +493,19 @@ def current_sequence(transaction: Transaction, sequence: Sequence) -> Sequence:
     return found if isinstance(found, Sequence) else sequence
 
 
-def restarted(transaction: Transaction, sequence: Sequence, first: int) -> Sequence:
-    """The sequence with a new counter, so that it continues with the number `first` on every node."""
+def restarted(transaction: Transaction, sequence: Sequence, first: int, *, is_called: bool = False) -> Sequence:
+    """The sequence with a new counter, so that it continues on every node with `first`, or after it if `is_called`."""
     transaction.delete(counter_key(sequence.counter))
-    return replace(sequence, counter=new_id(transaction), first=first)
+    return replace(sequence, counter=_new_counter(transaction, is_called=is_called), first=first)
 
 
-def last_number(source: ReadView | Transaction, sequence: Sequence) -> int | None:
-    """The last number that a node has taken from the sequence; None if there is none since it was (re)started."""
-    record = source.get(counter_key(sequence.counter))
-    return None if record is None else sequence.number(msgpack.unpackb(record) - 1)
+def _new_counter(transaction: Transaction, *, is_called: bool = False) -> int:
+    """Write the first record of a counter. Until COMMIT, the transaction takes its numbers from there."""
+    counter = new_id(transaction)
+    while transaction.view.get(counter_key(counter)):  # Older versions drew numbers for ids that were rolled back.
+        counter = new_id(transaction)
+    transaction.put(counter_key(counter), count_record(2 if is_called else 1))
+    return counter
 
 
 def drop_sequence(transaction: Transaction, sequence: Sequence) -> None:

@@ -1,87 +1,125 @@
-"""Numbers for sequences, and so for the SERIAL and identity columns.
+"""How a statement gets numbers from sequences, and so for SERIAL and identity columns.
 
-A counter is a record of its own, outside of any table; see `mvcc.counters`. A node draws a block of numbers from the
-counter and hands them out from memory, so concurrent inserts do not conflict over it:
+| the sequence                                   | its next number comes from                                        |
+|------------------------------------------------|-------------------------------------------------------------------|
+| was created or restarted in this transaction   | the counter's record in the write set; nobody else can see it     |
+| has a CACHE above 1                            | that many numbers, which the node takes from the leader at once   |
+| any other, on the leader                       | the leader's block (`number_keeper`), without waiting             |
+| any other, on another node                     | the leader, by a message                                          |
 
-    counter  1      node A draws 8 numbers        counter  9       A hands out 1, 2, 3, ...
-                    node B draws 8 numbers        counter 17       B hands out 9, 10, ...
-
-As in PostgreSQL, no number is handed out twice, but there can be gaps: numbers are lost when the node that drew them
-stops, or when the transaction that took them is rolled back. Nor do numbers tell which row was inserted first.
-
-The key of a counter's record is 04, then the counter's id in 4 bytes.
+A statement that needs many numbers asks for more with each message, and returns the rest when it has run.
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict, deque
-from struct import Struct
-from typing import Final
+from dataclasses import dataclass
+from typing import Final, Protocol
 
+import msgpack
+
+from mynode.base.invariant import unreachable
 from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, LARGEST_COUNTER_BLOCK
+from mynode.base.pausing import borrowed
 from mynode.base.sql_errors import SequenceLimitError
-from mynode.mvcc.keyspace import COUNTERS
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.counter_records import (
+    CounterErrand,
+    Grant,
+    Numbering,
+    ReadState,
+    ReturnNumbers,
+    SequenceState,
+    TakeNumbers,
+    WriteState,
+    count_record,
+    counter_key,
+)
 from mynode.relation.schema import Sequence
+from mynode.values.types import INTEGER, MAX_INTEGER
 
-_KEY: Final = Struct(">1sI")
-_IDS: Final = 0
-"""The counter for the ids of tables. The counter of a sequence has the sequence's id, which is at least 1."""
-_FIRST_TAKEN_ID: Final = 2**29
-"""Oids must stay below 2**31, because some clients read them as signed integers."""
+_FIRST_TAKEN_ID: Final = 2**29 + 1
+_IDS: Final = Sequence(0, "ids", INTEGER, 0, _FIRST_TAKEN_ID, 1, 1, MAX_INTEGER, cache=FIRST_COUNTER_BLOCK)
+"""Ids of tables. Oids must stay below 2**31, because some clients read them as signed integers."""
 
 
 class NumbersNeeded(Exception):
-    """A statement needs more numbers than its node has. Draw `count` numbers of `counter`, then run it again."""
-
-    def __init__(self, counter: int, count: int) -> None:
-        super().__init__(f"{count} numbers of counter {counter} are needed")
-        self.counter = counter
-        self.count = count
+    """Never raised: statements wait for their numbers in place."""
 
 
-def counter_key(counter: int) -> bytes:
-    """The key of the counter's record."""
-    return _KEY.pack(COUNTERS, counter)
+class NumberSource(Protocol):
+    """A node's access to the leader's `NumberKeeper`."""
+
+    def is_available(self) -> bool:
+        """False while a member runs an older version. Then each node draws its own blocks, with `DrawCommand`."""
+
+    def is_here(self) -> bool:
+        """Whether this node is the leader."""
+
+    def take(self, counter: int, numbering: Numbering, count: int) -> Grant | None:
+        """Numbers that need no waiting, if this node leads and has any."""
+
+    def ask(self, errand: CounterErrand) -> Grant | SequenceState:
+        """Wait for the errand's result. Raises the errors of `base.pausing.wait_for`."""
+
+    def give_back(self, returned: ReturnNumbers) -> None:
+        """Send this errand, without waiting."""
+
+
+@dataclass(slots=True)
+class _Run:
+    """The unused rest of a `Grant`."""
+
+    numbering: Numbering
+    next: int
+    left: int
+    block: int
+
+    def take(self) -> int:
+        number = self.next
+        self.next += self.numbering.increment
+        self.left -= 1
+        return number
 
 
 class NumberPool:
-    """The numbers that a node has drawn, by counter. Only the counters that drew most recently are kept.
+    """What the statements of a node share.
 
-    Invariant: the pool has no number that was taken, unless it was given back.
+    Attributes:
+        source: set by the node.
+        cached: the node's numbers of sequences with CACHE, by counter.
     """
 
-    __slots__ = ("_numbers", "_sizes")
+    __slots__ = ("cached", "source")
+    source: NumberSource
 
     def __init__(self) -> None:
-        self._numbers: OrderedDict[int, deque[int]] = OrderedDict()
-        self._sizes: dict[int, int] = {}
+        self.cached: dict[int, _Run] = {}
 
-    def add(self, counter: int, block: range) -> None:
-        """Add a block that was drawn."""
-        self._numbers.setdefault(counter, deque()).extend(block)
-        self._numbers.move_to_end(counter)
-        if len(self._numbers) > COUNTERS_IN_MEMORY:
-            forgotten, _ = self._numbers.popitem(last=False)
-            self._sizes.pop(forgotten, None)
+    def keep(self, counter: int, run: _Run) -> None:
+        """Keep numbers for later statements. Only the counters that took most recently have any."""
+        self.cached.pop(counter, None)
+        self.cached[counter] = run
+        if len(self.cached) > COUNTERS_IN_MEMORY:
+            del self.cached[next(iter(self.cached))]
 
-    def take(self, counter: int) -> int | None:
-        """The next number; None if there are none left."""
-        numbers = self._numbers.get(counter)
-        return numbers.popleft() if numbers else None
+    def spare(self) -> _Spare:
+        """A new place for the spare numbers of a statement."""
+        return _Spare(self.source)
 
-    def give_back(self, counter: int, numbers: list[int]) -> None:
-        """Put unused numbers back, given in the order in which they were taken."""
-        self._numbers.setdefault(counter, deque()).extendleft(reversed(numbers))
 
-    def count(self, counter: int) -> int:
-        """How many numbers of the counter are left."""
-        return len(self._numbers.get(counter, ()))
+class _Spare:
+    """The numbers that a running statement has asked for in advance, and how many it has used, by counter."""
 
-    def next_size(self, counter: int) -> int:
-        """How many numbers to draw: twice as many each time, up to a limit."""
-        size = self._sizes.get(counter, FIRST_COUNTER_BLOCK)
-        self._sizes[counter] = min(size * 2, LARGEST_COUNTER_BLOCK)
-        return size
+    def __init__(self, source: NumberSource) -> None:
+        self._source = source
+        self.runs: dict[int, _Run] = {}
+        self.used: dict[int, int] = {}
+
+    def give_back(self) -> None:
+        while self.runs:
+            counter, run = self.runs.popitem()
+            if run.left:
+                self._source.give_back(ReturnNumbers(counter, Grant(run.next, run.left, run.block)))
 
 
 class Numbers:
@@ -96,37 +134,87 @@ class Numbers:
 
     def __init__(self, pool: NumberPool, last: dict[int, int] | None = None) -> None:
         self._pool = pool
-        self._taken: dict[int, list[int]] = {}
+        self._taken: list[tuple[int, Grant]] = []
         self.last = {} if last is None else last
 
-    def next(self, sequence: Sequence) -> int:
-        """The next number of the sequence.
-
-        Raises:
-            NumbersNeeded: there are none left. The execution ends, and the numbers that it has taken go back.
-            SequenceLimitError: the sequence is exhausted.
-        """
-        number = sequence.number(self._take(sequence.counter))
-        if number is None:
-            end, limit = ("maximum", sequence.maximum) if sequence.increment > 0 else ("minimum", sequence.minimum)
-            raise SequenceLimitError(f'nextval: reached {end} value of sequence "{sequence.name}" ({limit})')
+    def next(self, sequence: Sequence, transaction: Transaction) -> int:
+        """The next number of the sequence. Raises `SequenceLimitError`, or the errors of `NumberSource.ask`."""
+        key, writes = counter_key(sequence.counter), transaction.writes
+        if (own := writes.values.get(key)) is None:
+            number = self._take(sequence)
+        else:
+            count: int = msgpack.unpackb(own)
+            if (found := sequence.number(count)) is None:
+                raise _exhausted(sequence)
+            writes.overwrite(key, count_record(count + 1))
+            number = found
         self.last.pop(sequence.id, None)
         self.last[sequence.id] = number
         return number
 
     def take_id(self) -> int:
-        """An id for a table or index, without a conflict over the next id. Raises `NumbersNeeded` as `next` does.
+        """An id for a table or index, without a conflict over the next id.
 
         This is for sessions with temporary tables, and for all databases but the first. Other ids are smaller.
         """
-        return _FIRST_TAKEN_ID + self._take(_IDS)
+        return self._take(_IDS)
 
-    def _take(self, counter: int) -> int:
-        count = self._pool.take(counter)
-        if count is None:
-            raise self._needed(counter, max(self._pool.next_size(counter), len(self._taken.get(counter, ()))))
-        self._taken.setdefault(counter, []).append(count)
-        return count
+    def _take(self, sequence: Sequence) -> int:
+        pool, counter, numbering = self._pool, sequence.counter, Numbering.of(sequence)
+        source = pool.source
+        run = pool.cached.get(counter)
+        if run is not None and run.left and run.numbering == numbering and (run.block or not source.is_available()):
+            return run.take()
+        count = min(sequence.cache, LARGEST_COUNTER_BLOCK)
+        grant = source.take(counter, numbering, count)
+        if grant is not None and count == 1:
+            if len(self._taken) < LARGEST_COUNTER_BLOCK:
+                self._taken.append((counter, grant))
+            return grant.first
+        spare = None
+        if grant is None:
+            spare = borrowed(pool.spare)
+            used = spare.used[counter] = spare.used.get(counter, -1) + 1
+            if (run := spare.runs.get(counter)) is not None and run.left and run.numbering == numbering:
+                return run.take()
+            if not (source.is_here() and source.is_available()):
+                count = max(count, min(used, LARGEST_COUNTER_BLOCK))
+            answer = source.ask(TakeNumbers(counter, numbering, count))
+            grant = answer if isinstance(answer, Grant) else unreachable("numbers are granted")
+        if not grant.count:
+            raise _exhausted(sequence)
+        run = _Run(numbering, grant.first, grant.count, grant.block)
+        if spare is not None and sequence.cache == 1 and grant.block:
+            spare.runs[counter] = run
+        else:
+            pool.keep(counter, run)
+        return run.take()
+
+    def give_back(self) -> None:
+        """Return the numbers that were taken without waiting, because the execution is undone."""
+        while self._taken:
+            self._pool.source.give_back(ReturnNumbers(*self._taken.pop()))
+
+    def is_kept(self, sequence: Sequence, transaction: Transaction) -> bool:
+        """Whether the leader keeps the sequence's state. If not, only `relation.catalog.restarted` can change it."""
+        return counter_key(sequence.counter) not in transaction.writes.values and self._pool.source.is_available()
+
+    def state(self, sequence: Sequence, transaction: Transaction) -> SequenceState:
+        """The present state of the sequence."""
+        numbering = Numbering.of(sequence)
+        if not self.is_kept(sequence, transaction):
+            return numbering.state_in(transaction.get(counter_key(sequence.counter)))
+        return self._ask_state(ReadState(sequence.counter, numbering))
+
+    def store(self, sequence: Sequence, state: SequenceState | None) -> SequenceState:
+        """See `WriteState`. The leader must keep the sequence."""
+        self._pool.cached.pop(sequence.counter, None)
+        return self._ask_state(WriteState(sequence.counter, Numbering.of(sequence), state))
+
+    def _ask_state(self, errand: ReadState | WriteState) -> SequenceState:
+        borrowed(self._pool.spare).give_back()
+        answer = self._pool.source.ask(errand)
+        return answer if isinstance(answer, SequenceState) else unreachable("a state is returned")
 
     def set_last(self, sequence: Sequence, number: int) -> None:
         """Let `currval` return this number. The sequence does not become the newest one."""
@@ -135,17 +223,7 @@ class Numbers:
         self.last.update({sequence.id: number, **before})
         self.last[sequence.id] = number
 
-    def reserve(self, counter: int, count: int) -> None:
-        """Make sure that `next` can be called `count` times. Raises `NumbersNeeded` as `next` does."""
-        if self._pool.count(counter) < count:
-            raise self._needed(counter, count)
 
-    def give_back(self) -> None:
-        """Return the numbers that were taken, because the execution is undone."""
-        for taken_from, numbers in self._taken.items():
-            self._pool.give_back(taken_from, numbers)
-        self._taken = {}
-
-    def _needed(self, counter: int, count: int) -> NumbersNeeded:
-        self.give_back()
-        return NumbersNeeded(counter, count)
+def _exhausted(sequence: Sequence) -> SequenceLimitError:
+    end, limit = ("maximum", sequence.maximum) if sequence.increment > 0 else ("minimum", sequence.minimum)
+    return SequenceLimitError(f'nextval: reached {end} value of sequence "{sequence.name}" ({limit})')

@@ -48,10 +48,10 @@ class Sequence(Frozen):
     Attributes:
         id: never used again after the sequence is dropped.
         type: SMALLINT, INTEGER or BIGINT.
-        counter: the id of the counter, see `counters`. To continue with another number, a sequence gets a new counter,
-            so that no node uses numbers that it has drawn from the old one.
+        counter: the id of the counter, see `counters`. RESTART gives the sequence a new counter, so that ROLLBACK can
+            undo it.
         start: where RESTART begins.
-        cache: stored but ignored, because nodes always reserve many numbers at once.
+        cache: how many numbers a node takes from the leader at once.
         belongs_to: the table and column slot that own the sequence, which is dropped with them. Anyone who may use the
             table may use the sequence; `owner` and `grants` apply only to a sequence without a table.
     """

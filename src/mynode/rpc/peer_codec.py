@@ -17,6 +17,8 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 | 73  | TraceRequest               | proposals: array of bin                                                   |
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 
+`actors.errand_messages` has the tags from 100 on.
+
 Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding checks everything, as in `raft_codec`.
 """
 
@@ -26,7 +28,10 @@ from collections.abc import Iterable
 from typing import Final, TypeAlias
 
 import msgpack
+import msgspec
 
+from mynode.actors import errand_messages
+from mynode.actors.errand_messages import ErrandMessage
 from mynode.actors.ports import (
     ClockReading,
     PeerMessage,
@@ -73,6 +78,8 @@ def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
     for message in messages:
         if isinstance(message, Message):
             for_raft += encode_message(message)
+        elif isinstance(message, ErrandMessage):
+            others.append(msgspec.msgpack.encode(message))
         else:
             others.append(_encode(message))
     return for_raft + others
@@ -115,8 +122,16 @@ def decode_peer_messages(batch: bytes) -> tuple[PeerMessage, ...]:
 
 def _decode(item: object) -> PeerMessage:
     if type(item) is tuple and item and type(item[0]) is int and item[0] >= _FIRST_TAG:
-        return _other_message(item)
+        return _errand_message(item) if item[0] >= errand_messages.FIRST_TAG else _other_message(item)
     return decode_message(item)
+
+
+def _errand_message(item: tuple[object, ...]) -> ErrandMessage:
+    try:
+        message: ErrandMessage = msgspec.convert(item, ErrandMessage)
+    except msgspec.ValidationError as error:
+        raise ProtocolViolationError(f"a message with tag {item[0]} is malformed or unknown") from error
+    return message
 
 
 def _other_message(item: tuple[object, ...]) -> _OtherMessage:

@@ -68,7 +68,6 @@ from mynode.relation.roles import decode_identity, use_identity
 from mynode.session.api import Row, StatementRequest
 from mynode.session.effects import HeadStart, OpenView
 from mynode.session.lane_api import LaneAnswer, LaneRefusal, LaneSettled
-from mynode.session.number_draw import NumberDraw
 from mynode.session.short import NO_SETTINGS, NeedsSessionError
 from mynode.session.steps import Steps, WriteResult, encode_result, go_first, open_view, propose_command
 from mynode.sql.engine import ParsedStatement, SqlEngine
@@ -144,7 +143,6 @@ class Lane:
         self._engine = engine
         self._now = now
         self._random = random
-        self._draw = NumberDraw(random)
         self._turns = 0
         self._last_turn: int | None = None
         """The turn by which the running statement must end."""
@@ -276,7 +274,7 @@ class Lane:
         while isinstance(answer := self._answer(request, batch), NumbersNeeded):
             writes.rollback_to(savepoint)
             try:
-                yield from self._draw.draw(answer, self._engine.numbers)
+                yield from ()
             except MyNodeError:
                 answer = None
                 break

@@ -24,7 +24,6 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
-from mynode.relation.counters import NumbersNeeded
 from mynode.session.api import Completion, Row
 from mynode.sql.execution.context import Execution, in_batches
 from mynode.values.sizes import estimated_bytes
@@ -66,10 +65,7 @@ def repeated(
     if done:
         return Completion(f"INSERT 0 {done}", done, runs=done)
     rows: list[Row] = []
-    try:
-        completion = _run(first, rows)
-    except NumbersNeeded as needed:
-        raise NumbersNeeded(needed.counter, max(needed.count, len(every))) from None
+    completion = _run(first, rows)
     size = estimated_bytes(rows)
     for parameters in every[1:]:
         pause_if_due()
@@ -98,7 +94,7 @@ def _run_all(begin_all: Callable[[Sequence[Row]], Execution | None], portion: Se
         if run is not None:
             _run(run, [])
             return True
-    except (SqlError, NumbersNeeded):
+    except SqlError:
         writes.rollback_to(savepoint)
     finally:
         writes.release(savepoint)
@@ -109,7 +105,7 @@ def _run_if_good(begin: Callable[[Row], Execution], parameters: Row, rows: list[
     """Returns None if the run fails."""
     try:
         return _run(begin(parameters), rows)
-    except (SqlError, NumbersNeeded):
+    except SqlError:
         return None
 
 

@@ -29,7 +29,6 @@ from mynode.session.as_of import view_again
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.databases import change_databases
 from mynode.session.effects import Emit, OpenFreshView, OpenView
-from mynode.session.number_draw import NumberDraw
 from mynode.session.repeated import repeated
 from mynode.session.settings import shown_columns
 from mynode.session.standing import Standing
@@ -54,7 +53,7 @@ class Runner:
         standing: the session's transaction and state. Each final reply reports them.
     """
 
-    __slots__ = ("_draw", "_engine", "_random", "now", "session_id", "standing")
+    __slots__ = ("_engine", "_random", "now", "session_id", "standing")
 
     def __init__(
         self,
@@ -70,7 +69,6 @@ class Runner:
         self.standing = standing
         self._engine = engine
         self._random = random
-        self._draw = NumberDraw(random)
 
     # --- what a statement reads --------------------------------------------------------------------------------------
 
@@ -120,7 +118,8 @@ class Runner:
 
     def draw_numbers(self, needed: NumbersNeeded) -> Steps[Version]:
         """Reserve more numbers for an identity column. Returns the version with the reservation."""
-        return (yield from self._draw.draw(needed, self._engine.numbers))
+        yield from ()
+        raise needed
 
     def describe(
         self, request: StatementRequest, parsed: ParsedStatement, declared: Sequence[str | None]

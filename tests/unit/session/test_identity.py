@@ -6,7 +6,6 @@ from random import Random
 
 import pytest
 
-from mynode.base.limits import FIRST_COUNTER_BLOCK
 from mynode.base.sql_errors import DivisionByZeroError
 from mynode.session.api import Row
 from mynode.sql.engine import SqlEngine
@@ -24,6 +23,7 @@ def database() -> SessionDatabase:
 
 def session_on_another_node(database: SessionDatabase) -> LocalSession:
     database.engine = SqlEngine()
+    database.engine.numbers.source = database.numbers
     return database.session()
 
 
@@ -37,11 +37,10 @@ def test_sessions_of_a_node_share_its_numbers(database: SessionDatabase) -> None
     assert found == [1, 2, 3, 4, 5, 6]
 
 
-def test_nodes_count_side_by_side(database: SessionDatabase) -> None:
+def test_nodes_count_together(database: SessionDatabase) -> None:
     here, there = database.session(), session_on_another_node(database)
     found = [number for _ in range(100) for one in (here, there) for number in numbers(one.execute(INSERT))]
-    assert len(set(found)) == 200
-    assert found[:4] == [1, FIRST_COUNTER_BLOCK + 1, 2, FIRST_COUNTER_BLOCK + 2]
+    assert found == list(range(1, 201))
 
 
 def test_open_transactions_do_not_meet(database: SessionDatabase) -> None:
@@ -73,9 +72,9 @@ def test_a_table_made_in_the_same_transaction_counts(database: SessionDatabase) 
         session = database.session()
         session.execute("BEGIN")
         session.execute("CREATE TABLE fresh (id SERIAL, a INTEGER)")
-        assert len(session.execute("INSERT INTO fresh (a) VALUES (1), (2) RETURNING id")) == 2
+        assert session.execute("INSERT INTO fresh (a) VALUES (1), (2) RETURNING id") == [(1,), (2,)]
         session.execute(end)
-    assert len(set(session.execute("SELECT id FROM fresh"))) == 2
+    assert session.execute("INSERT INTO fresh (a) VALUES (3) RETURNING id") == [(3,)]
 
 
 def test_a_block_is_drawn_once_in_many_statements(database: SessionDatabase) -> None:

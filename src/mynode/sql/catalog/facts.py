@@ -123,7 +123,7 @@ class CatalogFacts:
         owned = [sequence for sequence in self._objects.catalog.sequences.values() if sequence.belongs_to == owner]
         return f"{quoted(owned[0].schema)}.{quoted(owned[0].name)}" if owned else None
 
-    def sequence(self, oid: int, privileges: str) -> tuple[Sequence, list[Table]] | None:
+    def sequence(self, oid: int, privileges: str) -> Sequence | None:
         relation = self._objects.relations.get(oid)
         if relation is None or not isinstance(relation.of, Sequence):
             return None
@@ -131,7 +131,7 @@ class CatalogFacts:
             raise InsufficientPrivilegeError(f"permission denied for schema {relation.of.schema}")
         if not self.has_privilege("sequence", None, oid, privileges):
             raise InsufficientPrivilegeError(f"permission denied for sequence {relation.name}")
-        return relation.of, self._objects.catalog.users(relation.of)
+        return relation.of
 
     def role_name(self, oid: int) -> str:
         return self._objects.role_name(oid)

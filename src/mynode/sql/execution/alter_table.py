@@ -5,12 +5,10 @@ A check reads all rows, so the statement conflicts with concurrent changes of th
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Final
 
 from mynode.base.errors import ErrorSubject, InvariantViolation
-from mynode.base.limits import MAX_WRITES_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError, ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
@@ -30,7 +28,6 @@ from mynode.relation.catalog import (
     with_new_sequences,
 )
 from mynode.relation.index_build import IndexTooBigError, create_index
-from mynode.relation.keys import ROW_PREFIX_BYTES
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
@@ -46,9 +43,6 @@ from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import IsTruth
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
-
-_MOST_ROWS: Final = MAX_WRITES_BYTES // ROW_PREFIX_BYTES
-"""More rows than this do not fit into one transaction, however short they are."""
 
 
 def alter_table(node: plan.AlterTable) -> Execute:
@@ -135,7 +129,7 @@ def _rewriting(
 ) -> Callable[[TableRows, ExecutionContext], None]:
     """A function that writes all rows of a table again, with new values.
 
-    It raises the `SqlError` of a value, `ProgramLimitExceededError` and, before it writes any row, `NumbersNeeded`.
+    It raises the `SqlError` of a value, and `ProgramLimitExceededError`.
     """
     old = TableRows(before)
     compute = Compiler(node.columns).rows(None, node.values)
@@ -156,8 +150,6 @@ def _rewriting(
         numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
         try:
-            if counters:
-                _reserve(old, [column.sequence.counter for column in numbered.values() if column.sequence], context)
             for number, (_, record) in enumerate(transaction.scan(old.low, old.high), 1):
                 pause_if_due()
                 row = changed(record, counters, context)
@@ -174,20 +166,6 @@ def _rewriting(
             ) from None
 
     return rewrite
-
-
-def _reserve(rows: TableRows, counters: Iterable[int], context: ExecutionContext) -> None:
-    """Reserve a number for every row in each of the counters.
-
-    Raises `NumbersNeeded`, or `ProgramLimitExceededError` if there are more rows than one transaction can write.
-    """
-    count = 0
-    for count, _ in enumerate(context.transaction.scan(rows.low, rows.high), 1):
-        pause_if_due()
-        if count > _MOST_ROWS:
-            raise ProgramLimitExceededError(f"it has more than {_MOST_ROWS:,} rows")
-    for counter in counters:
-        context.numbers.reserve(counter, count)
 
 
 def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alteration) -> None:

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import replace
 from typing import Final, assert_never
 
+from mynode.base.pausing import with_pauses
 from mynode.relation.catalog import relation_keys
 from mynode.relation.names import RelationKey, name_of, schema_of, search_path
 from mynode.relation.records import scan_decoder
@@ -71,6 +72,7 @@ from mynode.sql.plan.expressions import (
     SortKey,
     WindowCall,
     conjunction,
+    is_volatile,
 )
 from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_columns
 from mynode.sql.syntax.ast.windows import FrameMode
@@ -169,7 +171,7 @@ class Builder:
         return id(node), self._statement(node)
 
     def _insert(self, node: plan.Insert) -> Execute:
-        target, source, returning = self._target(node), self._found(node.input), self._returning(node)
+        target, source, returning = self._target(node), self._source(node), self._returning(node)
         if node.on_conflict is None:
             return _looking_back(node, changes.insert(target, source, returning))
         update = node.on_conflict.update
@@ -217,8 +219,26 @@ class Builder:
         return ForeignKeys(self.tables, cascaded)
 
     def _changed(self, node: plan.Update | plan.Delete) -> Batches:
-        rows = self._found(node.input, len(node.table.columns))
+        rows = self._source(node, len(node.table.columns))
         return changes.once_each(rows, len(node.table.columns), in_merge=self._in_merge) if node.repeats else rows
+
+    def _source(self, node: plan.Insert | plan.Update | plan.Delete, key_ordinal: int | None = None) -> Batches:
+        """The input of a change. If RETURNING can tell, as `currval` can, each row is computed just before its turn."""
+        if node.returning is None or self._among_changes or self._measures:
+            return self._found(node.input, key_ordinal)
+        values = node.returning.values
+        can_tell = any(map(is_volatile, values.values)) if values.query is None else is_volatile_plan(values.query)
+        return self._one_by_one(node.input) if can_tell else self._found(node.input, key_ordinal)
+
+    def _one_by_one(self, node: plan.QueryNode) -> Batches:
+        if isinstance(node, plan.ValueRows):
+            each = [Compiler().value_rows((values,)) for values in with_pauses(node.rows)]
+            return lambda context: (list(row(context)) for row in each)
+        if isinstance(node, plan.Project):
+            source, compute = self._one_by_one(node.input), _computed(node)
+            return lambda context: (compute(batch, context) for batch in source(context))
+        found = self._found(node)
+        return lambda context: ([row] for batch in found(context) for row in batch)
 
     def _found(self, node: plan.QueryNode, key_ordinal: int | None = None) -> Batches:
         """The rows that a statement changes. They are collected first if it could otherwise read its own writes."""

@@ -88,6 +88,7 @@ class ExecutionContext(Struct):
         clock: returns the current time for `clock_timestamp()`; if None, it is always `now`.
         memory: counts the memory of the operators.
         outer: the values of the outer row, by the ids of its columns, for sub-queries that run for each row.
+        writer: the statement's transaction, if `transaction` is only a copy from before the statement.
         before: the transaction as it was before the statement, for sub-queries in RETURNING.
         unsettled: checks of foreign keys that wait for the end of the whole statement; if None, they run at once.
         numbers: for identity columns.
@@ -109,6 +110,7 @@ class ExecutionContext(Struct):
     memory: Memory = field(default_factory=Memory)
     outer: dict[int, Value] = field(default_factory=dict)
     before: Transaction | None = None
+    writer: Transaction | None = None
     unsettled: list[Callable[[], None]] | None = None
     numbers: Numbers = field(default_factory=lambda: Numbers(NumberPool()))
     kept: dict[object, Any] = field(default_factory=dict)
@@ -151,9 +153,17 @@ class ExecutionContext(Struct):
         """Facts about single objects in the catalog."""
         return CatalogFacts(self.objects(), self.transaction)
 
+    def unrecorded_facts(self) -> CatalogFacts:
+        """Like `facts`, but nothing enters the read set. The caller must read the record of what it finds."""
+        return CatalogFacts(objects_of(self._loaded_catalog()), self.transaction)
+
     def before_statement(self) -> ExecutionContext:
         """This context without the writes of the statement, if `before` is set."""
-        return self if self.before is None else replace(self, transaction=self.before)
+        return (
+            self
+            if self.before is None
+            else replace(self, transaction=self.before, writer=self.writer or self.transaction)
+        )
 
 
 Batches: TypeAlias = Callable[[ExecutionContext], Iterator[list[Row]]]

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import Final
 
 from mynode.base.pausing import empty
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql.catalog.tables import LIVE_TABLES, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf, in_batches
+from mynode.sql.functions.sequences import with_last_value
 from mynode.sql.functions.system import is_operator
 from mynode.values.types import Row, Value
+
+_SEQUENCES_TABLE: Final = "pg_catalog.pg_sequences"
 
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
@@ -22,7 +26,12 @@ def catalog_rows(name: str) -> Batches:
     """All rows of a system table."""
     if name in LIVE_TABLES:
         return lambda context: in_batches(_live_rows(name, context))
-    return lambda context: in_batches(system_rows(name, context.objects()))
+    return lambda context: _with_state(name, system_rows(name, context.objects()), context)
+
+
+def _with_state(name: str, rows: Sequence[Row], context: ExecutionContext) -> Iterator[list[Row]]:
+    """The rows in batches, with the values that can change while the catalog does not."""
+    return in_batches([with_last_value(context, row) for row in rows] if name == _SEQUENCES_TABLE else rows)
 
 
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
@@ -34,6 +43,10 @@ def catalog_rows_with(name: str, ordinal: int, value: Callable[[ExecutionContext
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         (wanted,) = value(context)
+        if name == _SEQUENCES_TABLE:
+            rows = system_rows(name, context.objects())
+            rows = [row for row in rows if ordinal == len(row) - 1 or row[ordinal] == wanted]
+            return ([row for row in batch if row[ordinal] == wanted] for batch in _with_state(name, rows, context))
         if name in LIVE_TABLES:
             return in_batches([row for row in _live_rows(name, context) if row[ordinal] == wanted])
         return in_batches(system_rows_with(name, ordinal, wanted, context.objects()))

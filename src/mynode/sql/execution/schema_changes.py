@@ -16,7 +16,6 @@ from mynode.relation.catalog import (
     drop_relation,
     drop_schema,
     drop_sequence,
-    last_number,
     link,
     new_id,
     put_object,
@@ -41,6 +40,7 @@ from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.alter_table import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
+from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
 from mynode.values.types import enum_type
 
@@ -225,11 +225,10 @@ def alter_sequence(node: plan.AlterSequence) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         transaction, sequence, first = context.transaction, node.sequence, node.restart
-        if node.continues:
-            last = last_number(transaction, sequence)
-            first = sequence.first if last is None else last + sequence.increment
         if first is not None:
             sequence = restarted(transaction, sequence, first)
+        elif node.continues:
+            sequence = continued(context, sequence)
         change_sequence(transaction, sequence, node.users)
         return Completion(node.tag, -1)
 

@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from mynode.base.limits import PORTION
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import PUBLIC, SearchPath, is_temporary, search_path
-from mynode.relation.schema import Sequence, Table
+from mynode.relation.schema import Sequence
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.series import returning
@@ -64,8 +64,8 @@ class CatalogFacts(Protocol):
     def sequence_of(self, table: str, column: str) -> str | None:
         """The name of the sequence that a column owns. Raises `UndefinedTableError` or `UndefinedColumnError`."""
 
-    def sequence(self, oid: int, privileges: str) -> tuple[Sequence, list[Table]] | None:
-        """The sequence, and the tables that take numbers from it. The role needs one of the privileges on it."""
+    def sequence(self, oid: int, privileges: str) -> Sequence | None:
+        """The sequence. The role needs one of the privileges on it."""
 
     def role_name(self, oid: int) -> str:
         """The name of a role."""
@@ -161,7 +161,12 @@ def _view(context: CatalogContext, view: int | str, _: bool | int = False) -> st
 
 def relation_named(context: CatalogContext, name: str) -> int:
     """The oid of the named relation. Raises `UndefinedTableError`."""
-    oid = context.facts().relation_oid(name)
+    return relation_in(context.facts(), name)
+
+
+def relation_in(facts: CatalogFacts, name: str) -> int:
+    """Like `relation_named`, for these facts."""
+    oid = facts.relation_oid(name)
     if oid is None:
         raise UndefinedTableError(f'relation "{name}" does not exist')
     return oid

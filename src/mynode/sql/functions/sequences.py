@@ -2,57 +2,65 @@
 
 from __future__ import annotations
 
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
 from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import (
+    InsufficientPrivilegeError,
+    InvalidParameterValueError,
     NumericOutOfRangeError,
     ReadOnlyTransactionError,
+    SqlError,
     WrongObjectTypeError,
 )
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import change_sequence, current_sequence, last_number, restarted
+from mynode.relation.catalog import Catalog, change_sequence, current_sequence, restarted
+from mynode.relation.counter_records import SequenceState
 from mynode.relation.counters import Numbers
-from mynode.relation.schema import Column, Sequence, Table
-from mynode.sql.functions.catalog import CatalogContext, relation_named
+from mynode.relation.schema import Column, Sequence
+from mynode.sql.functions.catalog import CatalogContext, CatalogFacts, relation_in
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.values.casts import integer_check
-from mynode.values.types import BIGINT, BOOLEAN, OID, TEXT, Row
+from mynode.values.types import BIGINT, BOOLEAN, OID, TEXT, Row, Value
 
 
-class _Counting(Protocol):
+class _Context(CatalogContext, Protocol):
     numbers: Numbers
-
-
-class _Context(CatalogContext, _Counting, Protocol):
     transaction: Transaction
+    writer: Transaction | None
+    kept: dict[object, Any]
+
+    def catalog(self) -> Catalog: ...
+
+    def unrecorded_facts(self) -> CatalogFacts: ...
 
 
 def next_number(column: Column) -> Function:
     """The function that returns the next number for a column that has a sequence.
 
-    The function raises `NumbersNeeded`, `SequenceLimitError` or `NumericOutOfRangeError`.
+    The function raises `SequenceLimitError` or `NumericOutOfRangeError`.
     """
     sequence, check = column.sequence, integer_check(column.type)
     if sequence is None:
         raise AssertionError(f"{column.name} has no sequence")
 
-    def take(context: _Counting) -> int:
-        return check(context.numbers.next(sequence))
+    def take(context: _Context) -> int:
+        return check(context.numbers.next(sequence, context.writer or context.transaction))
 
     return Function("next number", (), column.type, take, takes_context=True, volatile=True)
 
 
 def _next_value(context: _Context, of: int | str) -> int:
     _refuse_read_only(context, "nextval")
-    return context.numbers.next(current_sequence(context.transaction, _found(context, of, "USAGE, UPDATE")[0]))
+    return context.numbers.next(_found(context, of, "USAGE, UPDATE"), context.writer or context.transaction)
 
 
 def _current_value(context: _Context, of: int | str) -> int:
     """The number that `nextval` last returned in this session."""
-    sequence, _ = _found(context, of)
+    sequence = _found(context, of)
     last = context.numbers.last.get(sequence.id)
     if last is None:
         raise OperationRefusedError(f'currval of sequence "{sequence.name}" is not yet defined in this session')
@@ -70,16 +78,34 @@ def _last_value(context: _Context) -> int:
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:
     """The next number is the one after `value`, or `value` itself if not `is_called`."""
     _refuse_read_only(context, "setval")
-    found, users = _found(context, of, "UPDATE")
-    sequence = current_sequence(context.transaction, found)
+    sequence, transaction = _found(context, of, "UPDATE"), context.writer or context.transaction
     if not sequence.minimum <= value <= sequence.maximum:
         bounds = f"({sequence.minimum}..{sequence.maximum})"
         raise NumericOutOfRangeError(f'setval: value {value} is out of bounds for sequence "{sequence.name}" {bounds}')
-    first = value + sequence.increment if is_called else value
-    change_sequence(context.transaction, restarted(context.transaction, sequence, first), users)
+    if context.numbers.is_kept(sequence, transaction):
+        context.numbers.store(sequence, SequenceState(value, is_called))
+    else:
+        users = context.catalog().users(sequence)
+        change_sequence(transaction, restarted(transaction, sequence, value, is_called=is_called), users)
     if is_called:
         context.numbers.set_last(sequence, value)
     return value
+
+
+def continued(context: _Context, altered: Sequence) -> Sequence:
+    """For ALTER SEQUENCE: the sequence goes on from its last number, with other options.
+
+    Raises `InvalidParameterValueError` if that number is out of the new bounds.
+    """
+    transaction, numbers = context.transaction, context.numbers
+    before = current_sequence(transaction, altered)
+    is_kept = numbers.is_kept(before, transaction)
+    state = numbers.store(before, None) if is_kept else numbers.state(before, transaction)
+    if not altered.minimum <= state.last_value <= altered.maximum:
+        is_low = state.last_value < altered.minimum
+        bound = f"less than MINVALUE ({altered.minimum})" if is_low else f"greater than MAXVALUE ({altered.maximum})"
+        raise InvalidParameterValueError(f"RESTART value ({state.last_value}) cannot be {bound}")
+    return altered if is_kept else restarted(transaction, altered, state.last_value, is_called=state.is_called)
 
 
 def _refuse_read_only(context: _Context, function: str) -> None:
@@ -87,19 +113,38 @@ def _refuse_read_only(context: _Context, function: str) -> None:
         raise ReadOnlyTransactionError(f"cannot execute {function}() in a read-only transaction")
 
 
-def _found(context: _Context, of: int | str, privileges: str = "USAGE, SELECT") -> tuple[Sequence, list[Table]]:
-    """The sequence, and the tables that take numbers from it."""
-    oid = relation_named(context, of) if isinstance(of, str) else of
-    found = context.facts().sequence(oid, privileges)
+def _found(context: _Context, of: int | str, privileges: str = "USAGE, SELECT") -> Sequence:
+    """The sequence as the transaction sees it now. It reads only that record, so other DDL causes no conflict."""
+    found: Sequence | None = context.kept.get((_found, of, privileges))
     if found is None:
-        raise WrongObjectTypeError(f'"{of}" is not a sequence')
-    return found
+        try:
+            facts = context.unrecorded_facts()
+            found = facts.sequence(relation_in(facts, of) if isinstance(of, str) else of, privileges)
+            if found is None:
+                raise WrongObjectTypeError(f'"{of}" is not a sequence')
+        except SqlError:
+            context.facts()  # The error depends on the whole catalog.
+            raise
+        context.kept[_found, of, privileges] = found
+    return current_sequence(context.writer or context.transaction, found)
 
 
-def _state(context: _Context, oid: int) -> Row:
-    sequence, _ = _found(context, oid)
-    last = last_number(context.transaction, sequence)
-    return (sequence.first if last is None else last, 0, last is not None)
+def _state(context: _Context, of: int | str) -> Row:
+    state = context.numbers.state(_found(context, of), context.writer or context.transaction)
+    return state.last_value, 0, state.is_called
+
+
+def _last_used(context: _Context, of: int | str) -> Value:
+    last_value, _, is_called = _state(context, of)
+    return last_value if is_called else None
+
+
+def with_last_value(context: _Context, row: Row) -> Row:
+    """A row of `pg_sequences` with its last column, `last_value`. That is NULL without a privilege on the sequence."""
+    try:
+        return (*row[:-1], _last_used(context, f"{quoted(str(row[0]))}.{quoted(str(row[1]))}"))
+    except InsufficientPrivilegeError:
+        return row
 
 
 SEQUENCE_STATE: Final = returning(
@@ -126,7 +171,7 @@ SEQUENCES: Final = (
         "pg_sequence_last_value",
         (OID,),
         BIGINT,
-        lambda context, oid: last_number(context.transaction, _found(context, oid)[0]),
+        _last_used,
         takes_context=True,
         nullable=True,
     ),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import Final
 
 from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import (
@@ -17,6 +16,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog, with_sequence
+from mynode.relation.counter_records import Numbering
 from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.roles import OWNERSHIP, USAGE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
@@ -31,9 +31,6 @@ from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS, SqlType
-
-_NUMBERING: Final = frozenset(("increment", "minvalue", "maxvalue"))
-"""When one of these options changes, the sequence continues from its last number."""
 
 
 def create_sequence(statement: ast.CreateSequence, tables: TableNames) -> plan.CreateSequence:
@@ -171,7 +168,7 @@ def changed_sequence(
         restart = after.start
     if restart is not None:
         _check_within("RESTART", restart, after.minimum, after.maximum, options)
-    continues = restart is None and (not _NUMBERING.isdisjoint(numbers) or options.cycles is not None)
+    continues = restart is None and Numbering.of(after) != Numbering.of(sequence)
     return plan.AlterSequence(after, restart, continues, tuple(tables.catalog.users(sequence)), tag)
 
 

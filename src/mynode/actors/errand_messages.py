@@ -1,0 +1,60 @@
+"""The messages in which nodes exchange errands and their results. They are new in format 3 (`base.versions`).
+
+Each is a msgpack array of its tag and its fields, which msgspec checks against these annotations.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Final, TypeAlias
+
+from msgspec import Meta
+
+from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
+from mynode.base.remote_errors import error_from_wire
+from mynode.relation.counter_records import CounterErrand, Grant, ReturnNumbers, SequenceState
+
+FIRST_TAG: Final = 100
+_Number: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
+
+
+class NotHere(Frozen, tag="not here"):
+    """The node did not answer, does not lead, or is too busy. The errand may still take effect."""
+
+
+class Failed(Frozen, tag="failed"):
+    """The errand ended with an error for the client."""
+
+    sqlstate: str
+    message: str
+    hint: str | None
+
+    @classmethod
+    def of(cls, error: MyNodeError) -> Failed:
+        """The result that reports `error`."""
+        return cls(error.sqlstate, error.message, error.hint)
+
+    def to_error(self) -> MyNodeError:
+        """The error for the client."""
+        return error_from_wire(self.sqlstate, self.message, hint=self.hint)
+
+
+PeerErrand: TypeAlias = CounterErrand | ReturnNumbers
+Result: TypeAlias = Grant | SequenceState | NotHere | Failed
+
+
+class ErrandRequest(Frozen, tag=100):
+    """Asks another node to carry out an errand."""
+
+    number: _Number
+    errand: PeerErrand
+
+
+class ErrandResponse(Frozen, tag=101):
+    """The result for the request with this number."""
+
+    number: _Number
+    result: Result
+
+
+ErrandMessage: TypeAlias = ErrandRequest | ErrandResponse

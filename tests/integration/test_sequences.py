@@ -1,0 +1,120 @@
+"""Sequences in a cluster: one order for all nodes, and no number twice."""
+
+import pytest
+import trio
+
+from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
+from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
+from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
+from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
+from mynode.testing.in_process import InProcessCluster, SqlClient
+
+INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
+
+
+async def started(nursery):
+    """A cluster, and a client for each node, beginning with the leader's."""
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    await cluster.start_all()
+    leader = await cluster.leader()
+    clients = [SqlClient(cluster.nodes[node]) for node in sorted(cluster.nodes, key=lambda node: node != leader)]
+    await clients[0].execute("CREATE TABLE t (id SERIAL PRIMARY KEY, a INTEGER)")
+    return cluster, leader, clients
+
+
+async def value(client, sql):
+    return (await client.execute(sql))[0][0]
+
+
+async def test_numbers_rise_across_nodes_without_gaps(nursery, autojump_clock):
+    _, _, clients = await started(nursery)
+    assert [await value(clients[turn % 3], INSERT) for turn in range(60)] == list(range(1, 61))
+    began = trio.current_time()
+    await clients[1].execute("INSERT INTO t (a) SELECT generate_series(1, 1000)")
+    assert trio.current_time() - began < 0.2, "not a round trip for each row"
+    assert await value(clients[0], INSERT) == 1061
+    assert await clients[2].execute("SELECT last_value, is_called FROM t_id_seq") == [(1061, True)]
+
+
+async def test_setval_holds_everywhere_at_once_and_causes_no_conflict(nursery, autojump_clock):
+    _, _, (first, second, third) = await started(nursery)
+    await third.execute("BEGIN")
+    assert await value(third, INSERT) == 1
+    assert await value(third, "SELECT nextval('t_id_seq')") == 2
+    for sql in ("BEGIN", "SELECT setval('t_id_seq', 500)", "ROLLBACK", "CREATE TABLE other (a INTEGER)"):
+        await second.execute(sql)
+    assert [await value(client, INSERT) for client in (first, third)] == [501, 502]
+    await third.execute("COMMIT")
+
+
+async def test_cache_gives_each_node_its_block(nursery, autojump_clock):
+    _, _, clients = await started(nursery)
+    await clients[0].execute("CREATE SEQUENCE s CACHE 10")
+    assert [await value(client, "SELECT nextval('s')") for client in clients * 2] == [1, 11, 21, 2, 12, 22]
+
+
+async def test_a_planned_change_of_leader_leaves_no_gap(nursery, autojump_clock):
+    cluster, leader, clients = await started(nursery)
+    assert await value(clients[1], INSERT) == 1
+    await cluster.stop(leader)
+    assert await value(clients[1], INSERT) == 2
+
+
+async def test_no_number_comes_twice_while_leaders_are_cut_off(nursery, autojump_clock):
+    cluster, _, _ = await started(nursery)
+    taken = []
+
+    async def take(node):
+        client = SqlClient(node)
+        while True:
+            try:
+                taken.extend(await client.execute("SELECT nextval('t_id_seq') FROM generate_series(1, 5)"))
+            except MyNodeError:
+                continue
+            await trio.sleep(0.1)
+
+    async with trio.open_nursery() as takers:
+        for node in cluster.nodes.values():
+            takers.start_soon(take, node)
+        for _ in range(2):
+            await trio.sleep(1)
+            leader, before = await cluster.leader(), len(taken)
+            cluster.network.partition([leader], [node for node in cluster.nodes if node != leader])
+            await trio.sleep(4)
+            assert len(taken) > before + 50
+            cluster.network.heal()
+        takers.cancel_scope.cancel()
+    assert len(set(taken)) == len(taken)
+
+
+async def test_without_a_quorum_the_statement_is_not_executed(nursery, autojump_clock):
+    cluster, _, clients = await started(nursery)
+    await value(clients[1], INSERT)
+    cluster.network.partition([1], [2], [3])
+    with pytest.raises(NoQuorumError):
+        await clients[1].execute(INSERT, timeout_s=20)
+
+
+async def test_nodes_draw_their_own_blocks_until_all_are_upgraded(nursery, autojump_clock):
+    cluster, _, clients = await started(nursery)
+    for node in cluster.nodes.values():
+        node.errands.is_available = lambda: False
+    assert [await value(client, INSERT) for client in clients * 2] == [1, 33, 65, 2, 34, 66]
+    await clients[1].execute("SELECT setval('t_id_seq', 200)")
+    assert [await value(client, INSERT) for client in clients] == [201, 233, 265]
+    for node in cluster.nodes.values():
+        node.errands.is_available = lambda: True
+    assert [await value(client, INSERT) for client in clients] == [297, 298, 299]
+
+
+def test_errands_between_nodes_are_checked():
+    numbering = Numbering(1, -1, -(2**63), 5, False)
+    messages = (
+        ErrandRequest(1, TakeNumbers(7, numbering, 3)),
+        ErrandRequest(2, WriteState(7, numbering, SequenceState(4, True))),
+        ErrandResponse(1, Grant(5, 3, 90)),
+    )
+    assert decode_peer_messages(b"\x93" + b"".join(encode_peer_messages(messages))) == messages
+    (too_many,) = encode_peer_messages([ErrandRequest(1, TakeNumbers(7, numbering, 2**40))])
+    with pytest.raises(ProtocolViolationError):
+        decode_peer_messages(b"\x91" + too_many)
