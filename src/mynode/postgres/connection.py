@@ -57,6 +57,7 @@ from mynode.postgres.requests import (
 )
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.session.api import ColumnInfo, Completion, ErrorInfo, TransactionStatus, Value
+from mynode.session.settings import SPELLINGS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
@@ -64,7 +65,7 @@ from mynode.sql.syntax.tokens import locate_statements
 
 log = structlog.get_logger(__name__)
 
-_REPORTED_AS: Final = {"timezone": "TimeZone", "intervalstyle": "IntervalStyle"}
+
 """Clients look for a setting by PostgreSQL's spelling."""
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
@@ -188,7 +189,7 @@ class PostgresConnection:
         if self._session.status is TransactionStatus.IDLE:
             self._portals.clear()
         for name, value in self._session.news().items():
-            self._exchange.replies += replies.setting(_REPORTED_AS.get(name, name), value)
+            self._exchange.replies += replies.setting(SPELLINGS.get(name, name), value)
         self._exchange.replies += replies.ready(self._session.status)
 
     # --- the simple protocol -----------------------------------------------------------------------------------------

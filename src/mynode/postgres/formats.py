@@ -20,7 +20,7 @@ from mynode.postgres.replies import WireColumn
 from mynode.session.api import ColumnInfo, TypeNames
 from mynode.values.inet import Inet
 from mynode.values.reals import shortest
-from mynode.values.text import format_text, parse_text
+from mynode.values.text import format_text, formatter, parse_text
 from mynode.values.types import (
     BOOLEAN,
     BYTEA,
@@ -149,6 +149,11 @@ def text_of(value: Value) -> bytes:
     return format_text(value).encode()
 
 
+def _text_encoder(type_: SqlType) -> Encode:
+    write = formatter(type_)
+    return text_of if write is format_text else lambda value: write(value).encode()
+
+
 @cache
 def _column_type(type_name: str) -> SqlType:
     """The type that clients see. Row values and arrays of them are texts."""
@@ -174,7 +179,7 @@ def _shape(columns: tuple[ColumnInfo, ...], formats: tuple[int, ...]) -> tuple[b
         type_ = _column_type(column.type_name)
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, is_binary=bool(each)))
         is_text = not each or type_ is TEXT
-        encoders.append(text_of if is_text else _binary(type_.base).encode)
+        encoders.append(_text_encoder(type_) if is_text else _binary(type_.base).encode)
     return replies.columns(described), encoders
 
 

@@ -54,10 +54,8 @@ _REPORTED: Final = {
     "server_version": SERVER_VERSION,
     "server_encoding": "UTF8",
     "client_encoding": "UTF8",
-    "DateStyle": "ISO, MDY",
     "integer_datetimes": "on",
     "standard_conforming_strings": "on",
-    "default_transaction_read_only": "off",
     "in_hot_standby": "off",
 }
 _NOT_SETTINGS: Final = frozenset(("user", "database", "replication", "options"))

@@ -40,12 +40,13 @@ from mynode.session.api import (
     TransactionStatus,
     TypeNames,
 )
-from mynode.session.settings import REPORTED, SETTINGS
+from mynode.session.settings import FOR_FORMATTING, REPORTED, SETTINGS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import tokenize
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
-from mynode.values.time_zones import use_session_zone, zone_named
+from mynode.values.styles import Styles, use_styles
+from mynode.values.time_zones import setting_zone, use_session_zone
 
 log = structlog.get_logger(__name__)
 
@@ -121,7 +122,11 @@ class PostgresSession:
         """The settings that have changed since they were last reported to the client."""
         if self._told is self._reported:
             return {}
-        news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
+        news = {
+            name: value
+            for name, value in self._reported.items()
+            if self._told.get(name) != value and name not in FOR_FORMATTING
+        }
         self._told = self._reported
         return news
 
@@ -208,7 +213,8 @@ class PostgresSession:
         """This task also parses and formats values, so it must follow the session's settings, such as the time zone."""
         if reported != self._reported:
             self._reported = reported
-            use_session_zone(zone_named(reported["timezone"]))
+            use_session_zone(setting_zone(reported["timezone"]).zone)
+            use_styles(Styles.of(reported))
             use_interval_style(reported.get("intervalstyle", USUAL_STYLE))
 
     async def run(self, sql: str) -> StatementReply:

@@ -68,6 +68,7 @@ from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast
 from mynode.values.interval_texts import USUAL_STYLE
+from mynode.values.styles import USUAL_STYLES
 
 
 class Autocommit:
@@ -150,6 +151,7 @@ class Autocommit:
         is_usual = (
             standing.database == FIRST_NAME
             and not standing.state.settings.is_read_only
+            and standing.state.settings.styles is USUAL_STYLES
             and standing.time_zone is UTC
             and standing.interval_style == USUAL_STYLE
             and standing.search_path == read_path(DEFAULT_PATH, standing.identity.role)

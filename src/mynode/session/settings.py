@@ -4,25 +4,28 @@ Names and values are those of PostgreSQL. A value is kept as the text that SHOW 
 support are rejected:
 
     SET statement_timeout = 60000        SHOW statement_timeout    ─►  1min
-    SET datestyle = 'SQL, DMY'           ERROR: parameter "datestyle" can only be "ISO, MDY" here, not "SQL, DMY"
+    SET datestyle = 'SQL, DMY'           ERROR: parameter "datestyle" can only have the format ISO here
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Container, Mapping
+from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
 from difflib import get_close_matches
 from functools import cached_property
 from typing import Final
-from zoneinfo import ZoneInfo
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_SESSION_SETTINGS, MAX_SETTING_BYTES, RETENTION_ENTRIES
+from mynode.base.limits import (
+    MAX_CONNECTIONS,
+    MAX_IDENTIFIER_BYTES,
+    MAX_SESSION_SETTINGS,
+    MAX_SETTING_BYTES,
+    RETENTION_ENTRIES,
+)
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
-    FeatureNotSupportedError,
     InvalidParameterValueError,
     ProgramLimitExceededError,
     UndefinedSettingError,
@@ -32,11 +35,28 @@ from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.names import DEFAULT_PATH, SearchPath, read_path
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity
 from mynode.session.api import ColumnInfo, Notice, Row
+from mynode.session.setting_values import (
+    DURATION,
+    Integer,
+    OneOf,
+    Reader,
+    any_text,
+    only,
+    read_boolean,
+    read_date_style,
+    read_encoding,
+    read_label,
+    read_real,
+    read_search_path,
+    read_time_zone,
+)
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
+from mynode.storage.pages.format import PAGE_BYTES
 from mynode.values.interval_texts import STYLES, USUAL_STYLE
-from mynode.values.time_zones import zone_named
+from mynode.values.styles import Styles
+from mynode.values.time_zones import setting_zone
 
 DATABASE: Final = "database"
 """The setting that contains the session's database; see `relation.databases`."""
@@ -47,8 +67,10 @@ AUTHORIZATION: Final = "session_authorization"
 SEARCH_PATH: Final = "search_path"
 """The setting that `relation.names` describes."""
 NO_ROLE: Final = "none"
-REPORTED: Final = ("timezone", "application_name", "intervalstyle")
+REPORTED: Final = ("timezone", "application_name", "intervalstyle", "datestyle", "default_transaction_read_only")
 """The settings that PostgreSQL reports to its clients after each change."""
+FOR_FORMATTING: Final = ("bytea_output", "extra_float_digits")
+"""The other settings that the connection of a PostgreSQL client must know, because it writes values as text."""
 TRACING: Final = "tracing"
 """The setting that turns traces on; see `session.tracing`."""
 TRACE: Final = "trace"
@@ -66,10 +88,8 @@ LEVELS: Final = (SERIALIZABLE, "repeatable read", "read committed", "read uncomm
 """The isolation levels, the strongest first."""
 WITHOUT_LIMITS: Final = {DEFAULT_READ_ONLY: "off", ROLE: NO_ROLE, "statement_timeout": "0"}
 """What the node's own sessions set, so that no stored default stops their work."""
-_MAX_DURATION_MS: Final = 24 * 3_600_000
-_UNITS_MS: Final = {"ms": 1, "s": 1_000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
-_HOURS: Final = re.compile(r"-?[0-9]{1,2}(?:\.[0-9]{1,4})?", re.ASCII)
-_DURATION: Final = re.compile(r"\s*([0-9]{1,12})\s*([a-z]*)\s*")
+SPELLINGS: Final = {"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}
+"""The names that PostgreSQL does not show in lower case."""
 
 
 class Setting(Frozen):
@@ -77,13 +97,12 @@ class Setting(Frozen):
 
     Attributes:
         default: the value before any SET, and after RESET.
-        read: takes the name and the value of a SET, and returns the text to keep. Raises `InvalidParameterValueError`
-            or `FeatureNotSupportedError`. None means that SET cannot change the setting.
+        read: see `session.setting_values`. None means that SET cannot change the setting.
     """
 
     default: str
     description: str
-    read: Callable[[str, str], str] | None = None
+    read: Reader | None = None
 
 
 @dataclass(frozen=True)
@@ -107,6 +126,8 @@ class Settings:
 
         Raises the errors of `read_value`, or `ProgramLimitExceededError` if there are too many settings.
         """
+        if name == "datestyle" and text is not None:
+            text = read_date_style(name, text, self.get(name))
         text = read_value(name, self.initial.get(name) if text is None else text, position)
         if local:
             text = self.defaults.get(name, find_setting(name, position).default) if text is None else text
@@ -140,7 +161,7 @@ class Settings:
     def milliseconds(self, name: str) -> int:
         """The value of a setting that is a duration. 0 means no limit."""
         found = self.changed.get(name, SETTINGS[name].default)
-        return 0 if found == "0" else _milliseconds(name, found)
+        return 0 if found == "0" else DURATION.number(name, found)
 
     @cached_property
     def isolation(self) -> str:
@@ -169,19 +190,24 @@ class Settings:
 
     @cached_property
     def reported(self) -> Mapping[str, str]:
-        """The values of the `REPORTED` settings."""
-        return {name: self.get(name) for name in REPORTED}
+        """The values of the settings in `REPORTED` and `FOR_FORMATTING`."""
+        return {name: self.get(name) for name in (*REPORTED, *FOR_FORMATTING)}
 
     @cached_property
     def time_zone(self) -> tzinfo:
         """The time zone of the session's statements."""
         found = self.changed.get("timezone")
-        return UTC if found is None else zone_named(found)
+        return UTC if found is None else setting_zone(found).zone
 
     @cached_property
     def interval_style(self) -> str:
         """The style in which the session's statements write intervals."""
         return self.changed.get("intervalstyle", USUAL_STYLE)
+
+    @cached_property
+    def styles(self) -> Styles:
+        """How the session's statements read dates, and write floats and binary data."""
+        return Styles.of(self.changed)
 
     def search_path(self, role: str) -> SearchPath:
         """The schemas in which the session's statements look up names, given the current role."""
@@ -199,8 +225,11 @@ class Settings:
 
     def wanted(self, notices: tuple[Notice, ...]) -> tuple[Notice, ...]:
         """The notices that are severe enough for the session's `client_min_messages`."""
-        least = _MESSAGE_LEVELS.index(self.get("client_min_messages"))
-        return tuple(notice for notice in notices if _MESSAGE_LEVELS.index(notice.severity.lower()) >= least)
+        hidden = _MESSAGE_LEVELS[: _MESSAGE_LEVELS.index(self.get("client_min_messages"))]
+        severities = [notice.severity.lower().replace("debug", "debug1") for notice in notices]
+        return tuple(
+            notice for notice, level in zip(notices, severities, strict=True) if level == "info" or level not in hidden
+        )
 
     @cached_property
     def is_tracing(self) -> bool:
@@ -260,8 +289,42 @@ def read_value(name: str, text: str | None, position: int | None = None) -> str 
 
 
 def text_of(name: str, values: tuple[str, ...] | None) -> str | None:
-    """The values of a SET as one text, as `set_config` takes it. None stands for DEFAULT."""
-    return None if values is None else ", ".join(map(quoted, values) if name == SEARCH_PATH else values)
+    """The values of a SET as one text, as `set_config` takes it. None stands for DEFAULT.
+
+    Raises `InvalidParameterValueError` for several values, unless the setting takes a list.
+    """
+    if values is None:
+        return None
+    if len(values) > 1 and name not in (SEARCH_PATH, "datestyle"):
+        raise InvalidParameterValueError(f"SET {name} takes only one argument")
+    return ", ".join(map(quoted, values) if name == SEARCH_PATH else values)
+
+
+def described(name: str, text: str, settings: Settings) -> Row:
+    """The `DESCRIBED` columns of `pg_settings` for a built-in setting, given its value."""
+    setting = SETTINGS[name]
+    read, values = (
+        setting.read,
+        [text, setting.default, settings.initial.get(name, settings.defaults.get(name, setting.default))],
+    )
+    kind = "bool" if setting.default in ("on", "off") else "integer" if setting.default.isdecimal() else "string"
+    more: Row = (None, None, None, None)
+    if isinstance(read, Integer):
+        values = [str(read.number(name, value)) for value in values]
+        kind, more = "integer", (read.unit or None, str(read.least), str(read.most), None)
+    elif isinstance(read, OneOf):
+        kind, more = "enum", (None, None, None, read.words)
+    elif read is read_real:
+        kind = "real"
+    context = "user" if read is not None else "sighup" if name in (HISTORY_RETENTION, ISOLATION_LEVELS) else "internal"
+    is_set = name in settings.session or name in settings.local
+    source = "session" if is_set else "override" if name in settings.defaults else "default"
+    return SPELLINGS.get(name, name), *values, setting.description, context, source, kind, *more, False
+
+
+DESCRIBED: Final = (
+    "name setting boot_val reset_val short_desc context source vartype unit min_val max_val enumvals pending_restart"
+)
 
 
 def shows_system(show: ast.Show) -> bool:
@@ -273,7 +336,7 @@ def shown_columns(show: ast.Show) -> tuple[ColumnInfo, ...]:
     """The columns that SHOW returns."""
     if show.name == TRACE:
         return TRACE_COLUMNS
-    names = ("name", "setting", "description") if show.name is None else (show.name,)
+    names = ("name", "setting", "description") if show.name is None else (SPELLINGS.get(show.name, show.name),)
     return tuple(ColumnInfo(name, "text") for name in names)
 
 
@@ -292,135 +355,105 @@ def shown(show: ast.Show, settings: Settings, others: Mapping[str, str]) -> tupl
         return columns, [(value(show.name),)]
     own = {name for name in settings.changed if name not in SETTINGS}
     names = sorted({*SETTINGS, *own})
-    return columns, [(name, value(name), find_setting(name, None).description) for name in names]
+    return columns, [(SPELLINGS.get(name, name), value(name), find_setting(name, None).description) for name in names]
 
 
-# --- kinds of values -------------------------------------------------------------------------------------------------
+_MESSAGE_LEVELS: Final = ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "info", "notice", "warning", "error")
+_OF_APPLICATIONS: Final = Setting("", "Defined by the application.", any_text)
 
-
-def _any_text(_: str, text: str) -> str:
-    return text
-
-
-def _duration(name: str, text: str) -> str:
-    """Reads `250`, `250ms`, `5s` or `1min`.
-
-    Returns a whole number of the largest possible unit: `60000` becomes `1min`.
-    """
-    milliseconds = _milliseconds(name, text)
-    for unit in ("d", "h", "min", "s", "ms"):
-        if milliseconds and milliseconds % _UNITS_MS[unit] == 0:
-            return f"{milliseconds // _UNITS_MS[unit]}{unit}"
-    return "0"
-
-
-def _milliseconds(name: str, text: str) -> int:
-    match = _DURATION.fullmatch(text)
-    unit = _UNITS_MS.get(match[2] or "ms") if match else None
-    if match is None or unit is None:
-        raise InvalidParameterValueError(
-            f'invalid value for parameter "{name}": "{text}"',
-            hint='Valid units for this parameter are "ms", "s", "min", "h", and "d".',
-        )
-    milliseconds = int(match[1]) * unit
-    if milliseconds > _MAX_DURATION_MS:
-        raise InvalidParameterValueError(f'{text} is outside the valid range for parameter "{name}" (0 to 24h)')
-    return milliseconds
-
-
-def _one_of(*known: str, shown: str | None = None) -> Callable[[str, str], str]:
-    """Reads one of these words, in upper or lower case.
-
-    If all of them mean the same here, `shown` is what SHOW returns.
-    """
-
-    def read(name: str, text: str) -> str:
-        word = " ".join(text.lower().split())
-        if word not in known:
-            raise InvalidParameterValueError(
-                f'invalid value for parameter "{name}": "{text}"', hint=f"Available values: {', '.join(known)}."
-            )
-        return word if shown is None else shown
-
-    return read
-
-
-def _search_path(_: str, text: str) -> str:
-    """Accepts any schemas, even if they do not exist yet."""
-    read_path(text)
-    return text
-
-
-def read_boolean(name: str, text: str) -> str:
-    """Reads a Boolean value as `on` or `off`. Raises `InvalidParameterValueError`."""
-    word = text.strip().lower()
-    if word in ("on", "true", "yes", "1"):
-        return "on"
-    if word in ("off", "false", "no", "0"):
-        return "off"
-    raise InvalidParameterValueError(f'parameter "{name}" requires a Boolean value')
-
-
-def _time_zone(name: str, text: str) -> str:
-    """Reads the name of a zone, or hours east of UTC. (In POSIX names, hours count to the west.)"""
-    if _HOURS.fullmatch(text):
-        minutes = round(60 * float(text))
-        sign, other = ("+", "-") if minutes >= 0 else ("-", "+")
-        hours = f"{abs(minutes) // 60:02d}" + (f":{abs(minutes) % 60:02d}" if minutes % 60 else "")
-        text = f"<{sign}{hours}>{other}{hours}"
-    try:
-        zone = zone_named(text)
-    except InvalidParameterValueError:
-        raise InvalidParameterValueError(f'invalid value for parameter "{name}": "{text}"') from None
-    return str(zone) if isinstance(zone, ZoneInfo) else "UTC" if zone is UTC else text
-
-
-def _encoding(name: str, text: str) -> str:
-    """Ignores everything but letters and digits, as PostgreSQL does: asyncpg sends `'utf-8'` with the quotes."""
-    plain = "".join(filter(str.isalnum, text)).lower()
-    return _only("UTF8")(name, "UTF8" if plain in ("utf8", "unicode") else text)
-
-
-def _only(shown: str, *known: str) -> Callable[[str, str], str]:
-    """Accepts only `shown` and its synonyms. MyNode does not support PostgreSQL's other values."""
-    accepted = {"".join(text.lower().split()) for text in (shown, *known)}
-
-    def read(name: str, text: str) -> str:
-        if "".join(text.lower().split()) not in accepted:
-            raise FeatureNotSupportedError(f'parameter "{name}" can only be "{shown}" here, not "{text}"')
-        return shown
-
-    return read
-
-
-_MESSAGE_LEVELS: Final = ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error")
-_OF_APPLICATIONS: Final = Setting("", "Defined by the application.", _any_text)
+_FACTS: Final = {
+    "block_size": str(PAGE_BYTES),
+    "fsync": "on",
+    "in_hot_standby": "off",
+    "integer_datetimes": "on",
+    "lc_collate": "C",
+    "lc_ctype": "C.UTF-8",
+    "max_connections": str(MAX_CONNECTIONS),
+    "max_prepared_transactions": "0",
+}
+_PLAIN_LOCALE: Final = ("C", "POSIX", "C.UTF-8", "C.utf8", "")
+_FIXED: Final[Mapping[str, tuple[Reader, str, *tuple[str, ...]]]] = {
+    "array_nulls": (read_boolean, "on"),
+    "default_table_access_method": (any_text, "heap"),
+    "default_tablespace": (any_text, "", "pg_default"),
+    "default_with_oids": (read_boolean, "off"),
+    "idle_session_timeout": (DURATION, "0"),
+    "lc_monetary": (any_text, *_PLAIN_LOCALE),
+    "lc_numeric": (any_text, *_PLAIN_LOCALE),
+    "lc_time": (any_text, *_PLAIN_LOCALE),
+    "password_encryption": (any_text, "scram-sha-256"),
+    "quote_all_identifiers": (read_boolean, "off"),
+    "session_replication_role": (any_text, "origin", "local"),
+    "standard_conforming_strings": (read_boolean, "on"),
+    "transaction_timeout": (DURATION, "0"),
+    "transform_null_equals": (read_boolean, "off"),
+}
+"""Settings whose other values would change results: the reader, the supported value, and what means the same."""
+_PLANNER_SWITCHES: Final = """async_append bitmapscan gathermerge hashagg hashjoin incremental_sort indexonlyscan
+    indexscan material memoize mergejoin nestloop parallel_append parallel_hash partition_pruning seqscan sort
+    tidscan"""
+_WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
+    # Advice for PostgreSQL's planner, and limits of its executor.
+    **{f"enable_{name}": ("on", read_boolean) for name in _PLANNER_SWITCHES.split()},
+    "enable_partitionwise_aggregate": ("off", read_boolean),
+    "enable_partitionwise_join": ("off", read_boolean),
+    "constraint_exclusion": ("partition", OneOf(("partition", "on", "off"))),
+    "cpu_index_tuple_cost": ("0.005", read_real),
+    "cpu_operator_cost": ("0.0025", read_real),
+    "cpu_tuple_cost": ("0.01", read_real),
+    "cursor_tuple_fraction": ("0.1", read_real),
+    "default_statistics_target": ("100", Integer("", 1, 10_000)),
+    "effective_cache_size": ("4GB", Integer("8kB", 1)),
+    "effective_io_concurrency": ("1", Integer("", 0, 1_000)),
+    "from_collapse_limit": ("8", Integer("", 1)),
+    "geqo": ("on", read_boolean),
+    "jit": ("off", read_boolean),
+    "join_collapse_limit": ("8", Integer("", 1)),
+    "maintenance_work_mem": ("64MB", Integer("kB", 1_024)),
+    "max_parallel_maintenance_workers": ("0", Integer("", 0, 1_024)),
+    "max_parallel_workers": ("0", Integer("", 0, 1_024)),
+    "max_parallel_workers_per_gather": ("0", Integer("", 0, 1_024)),
+    "plan_cache_mode": ("auto", OneOf(("auto", "force_generic_plan", "force_custom_plan"))),
+    "random_page_cost": ("4", read_real),
+    "seq_page_cost": ("1", read_real),
+    "synchronize_seqscans": ("on", read_boolean),
+    "temp_buffers": ("8MB", Integer("8kB", 100)),
+    "work_mem": ("4MB", Integer("kB", 64)),
+    # MyNode promises more: every commit is durable, and a transaction that only reads never conflicts.
+    "synchronous_commit": ("on", OneOf(("local", "remote_write", "remote_apply", "on", "off"))),
+    "default_transaction_deferrable": ("off", read_boolean),
+    "transaction_deferrable": ("off", read_boolean),
+    # For features that MyNode does not have.
+    "default_text_search_config": ("pg_catalog.simple", any_text),
+    "default_toast_compression": ("pglz", OneOf(("pglz", "lz4"))),
+    "escape_string_warning": ("on", read_boolean),
+    "lc_messages": ("C", any_text),
+    "row_security": ("on", read_boolean),
+    "xmlbinary": ("base64", OneOf(("base64", "hex"))),
+    "xmloption": ("content", OneOf(("content", "document"))),
+}
+"""Settings that programs send and that cannot change a result: the default and the reader."""
 
 SETTINGS: Final[Mapping[str, Setting]] = {
-    "application_name": Setting("", "The application's name.", _any_text),
-    "bytea_output": Setting("hex", "How BYTEA is shown as text.", _only("hex")),
-    "check_function_bodies": Setting("on", "Has no effect: there are no functions to define.", read_boolean),
-    "client_encoding": Setting("UTF8", "The client's character set.", _encoding),
+    "application_name": Setting("", "The application's name.", read_label),
+    "bytea_output": Setting("hex", "How BYTEA is written as text.", OneOf(("escape", "hex"))),
+    "check_function_bodies": Setting("on", "Whether CREATE FUNCTION checks the function's body.", read_boolean),
+    "client_encoding": Setting("UTF8", "The client's character set.", read_encoding),
     "client_min_messages": Setting(
-        "notice",
-        "The lowest severity of notices that are sent to the client.",
-        _one_of(*_MESSAGE_LEVELS),
+        "notice", "The lowest severity of notices that are sent to the client.", OneOf(_MESSAGE_LEVELS)
     ),
     "copy_from_atomic_enabled": Setting(
         "on", "Whether COPY FROM is one transaction. If off, it commits in parts and has no size limit.", read_boolean
     ),
-    DATABASE: Setting(FIRST_NAME, "The database in which statements run.", _any_text),
-    "datestyle": Setting("ISO, MDY", "How dates are shown.", _only("ISO, MDY", "ISO", "ISO, YMD", "ISO, DMY")),
+    DATABASE: Setting(FIRST_NAME, "The database in which statements run.", any_text),
+    "datestyle": Setting("ISO, MDY", "The format of dates, and the order of the fields in 01/02/03.", read_date_style),
     "deadlock_timeout": Setting(
-        "1s", "How long a wait for a lock lasts before it is checked for a deadlock.", _duration
+        "1s", "How long a wait for a lock lasts before it is checked for a deadlock.", Integer("ms", least=1)
     ),
-    "default_table_access_method": Setting("heap", "How tables are stored; always heap.", _only("heap")),
-    "default_tablespace": Setting("", "Where tables are stored; always the default.", _only("", "pg_default")),
-    DEFAULT_ISOLATION: Setting(SERIALIZABLE, "The isolation level of new transactions.", _one_of(*LEVELS)),
+    DEFAULT_ISOLATION: Setting(SERIALIZABLE, "The isolation level of new transactions.", OneOf(LEVELS)),
     DEFAULT_READ_ONLY: Setting("off", "Whether new transactions are READ ONLY.", read_boolean),
-    "escape_string_warning": Setting("on", "Has no effect: there are no such warnings.", read_boolean),
     "extra_float_digits": Setting(
-        "1", "Floats are shown exactly, with the fewest digits.", _one_of("0", "1", "2", "3", shown="1")
+        "1", "Above 0, floats are written exactly; otherwise with 15 or 6 digits plus this.", Integer("", -15, 3)
     ),
     HISTORY_RETENTION: Setting(
         str(RETENTION_ENTRIES), "How long old versions are kept, in log entries; set by ALTER SYSTEM."
@@ -428,35 +461,34 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "idle_in_transaction_session_timeout": Setting(
         "0",
         "Rolls back a transaction that is idle this long. With 0, the node's limit for writers applies.",
-        _duration,
+        DURATION,
     ),
-    "intervalstyle": Setting("postgres", "How intervals are shown.", _one_of(*STYLES)),
+    "intervalstyle": Setting("postgres", "How intervals are shown.", OneOf(STYLES)),
     ISOLATION_LEVELS: Setting("on", "Whether levels below SERIALIZABLE take effect; set by ALTER SYSTEM."),
-    "jit": Setting("off", "Has no effect: SQL is always compiled.", read_boolean),
-    "lock_timeout": Setting("0", "How long a statement waits for a lock; 0: no limit.", _duration),
+    "lock_timeout": Setting("0", "How long a statement waits for a lock; 0: no limit.", DURATION),
     "max_index_keys": Setting("32", "The limit of index columns that is reported to clients."),
     "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "The maximum length of a name, in bytes."),
-    "row_security": Setting("on", "Has no effect: there are no policies.", read_boolean),
-    ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", _any_text),
+    ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", any_text),
     SEARCH_PATH: Setting(
         DEFAULT_PATH,
         "Schemas in which names without a schema are looked up, in this order.",
-        _search_path,
+        read_search_path,
     ),
     "server_encoding": Setting("UTF8", "The database's character set."),
     "server_version": Setting(SERVER_VERSION, "The compatible PostgreSQL version, and MyNode's version."),
     "server_version_num": Setting(str(POSTGRESQL_VERSION_NUMBER), "The PostgreSQL version as a number."),
-    AUTHORIZATION: Setting(SUPERUSER, "The user of the session; a superuser can change it.", _any_text),
-    "standard_conforming_strings": Setting("on", "Backslashes in '...' are literal.", _only("on", "true", "1", "yes")),
+    AUTHORIZATION: Setting(SUPERUSER, "The user of the session; a superuser can change it.", any_text),
     "statement_timeout": Setting(
-        "0", "A statement that takes longer is cancelled; 0: no limit. Until it is set, the client decides.", _duration
+        "0", "A statement that takes longer is cancelled; 0: no limit. Until it is set, the client decides.", DURATION
     ),
-    "synchronize_seqscans": Setting("on", "Has no effect: a scan always begins at the first row.", read_boolean),
-    "synchronous_commit": Setting("on", "Commits always wait for a majority of the disks.", _only("on")),
-    "timezone": Setting("UTC", "The time zone in which dates and times are read and shown.", _time_zone),
+    "timezone": Setting("UTC", "The time zone in which dates and times are read and shown.", read_time_zone),
     TRACING: Setting("off", "Trace statements, for SHOW TRACE.", read_boolean),
-    ISOLATION: Setting(SERIALIZABLE, "The isolation level of this transaction.", _one_of(*LEVELS)),
-    "transaction_timeout": Setting("0", "Not supported: only 0.", _only("0")),
+    ISOLATION: Setting(SERIALIZABLE, "The isolation level of this transaction.", OneOf(LEVELS)),
     READ_ONLY: Setting("off", "Whether this transaction is READ ONLY.", read_boolean),
-    "xmloption": Setting("content", "Has no effect: there is no XML.", _only("content", "document")),
+    **{name: Setting(value, "Cannot be changed.") for name, value in _FACTS.items()},
+    **{
+        name: Setting(value, "Other values are not supported.", only(value, *synonyms, read=read))
+        for name, (read, value, *synonyms) in _FIXED.items()
+    },
+    **{name: Setting(value, "Has no effect.", read) for name, (value, read) in _WITHOUT_EFFECT.items()},
 }

@@ -18,7 +18,7 @@ state that it knows.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextvars import Context
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, tzinfo
@@ -27,9 +27,14 @@ from typing import Final
 
 from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationError, QueryMemoryError
 from mynode.base.ids import NodeId
-from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MIB
+from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
 from mynode.base.measures import Measures
-from mynode.base.sql_errors import CannotChangeSettingError, InsufficientPrivilegeError, NoActiveTransactionError
+from mynode.base.sql_errors import (
+    CannotChangeSettingError,
+    InsufficientPrivilegeError,
+    NoActiveTransactionError,
+    UndefinedSettingError,
+)
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
@@ -40,12 +45,14 @@ from mynode.session.hot_tables import HotTables
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
+    DESCRIBED,
     ISOLATION,
     NO_ROLE,
     READ_ONLY,
     ROLE,
     SETTINGS,
     Settings,
+    described,
     read_value,
     text_of,
 )
@@ -57,9 +64,11 @@ from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.catalog.tables import STATEMENTS_TABLE
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
+from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
 from mynode.values.types import Row
 
+_NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
 
 
@@ -171,6 +180,7 @@ class Standing:
         "_login",
         "_login_path",
         "_others",
+        "_own_names",
         "_told_state",
         "_variables",
         "_variables_of",
@@ -199,6 +209,8 @@ class Standing:
         self.state: SessionState = EMPTY_STATE
         self._told_state: SessionState = EMPTY_STATE
         self.needs_defaults = True
+        self._own_names = _NO_NAMES
+        """The application's settings that were ever set. After RESET they are empty, but they still exist."""
         self.cursors = Cursors()
         self.last_numbers: dict[int, int] = {}
         self.temporary: str | None = None
@@ -214,6 +226,7 @@ class Standing:
         use_identity(self.identity)
         use_session_zone(self.time_zone)
         use_interval_style(self.interval_style)
+        use_styles(self.state.settings.styles)
         use_search_path(self.search_path)
 
     def variables(self) -> Context:
@@ -221,7 +234,13 @@ class Standing:
         if self._variables_of is not self.state:
             self._variables.run(self.set_variables)
             self._variables_of = self.state
-            self.meaning = self.identity, self.time_zone, self.interval_style, self.search_path
+            self.meaning = (
+                self.identity,
+                self.time_zone,
+                self.interval_style,
+                self.state.settings.styles,
+                self.search_path,
+            )
         return self._variables
 
     def end(self) -> None:
@@ -390,11 +409,13 @@ class Standing:
             READ_ONLY: "on" if is_read_only else "off",
         }
 
-    def get(self, name: str) -> str:
+    def get(self, name: str, position: int | None = None) -> str:
         """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
         if name in (AUTHORIZATION, ISOLATION, READ_ONLY):
             return self.computed_settings()[name]
-        return self.state.settings.get(name)
+        if "." in name and name not in self.state.settings.changed and name not in self._own_names:
+            raise UndefinedSettingError(f'unrecognized configuration parameter "{name}"', position=position)
+        return self.state.settings.get(name, position)
 
     def set(
         self, name: str, text: str | None, *, local: bool, catalog: Catalog | None, position: int | None = None
@@ -414,17 +435,16 @@ class Standing:
         if catalog is not None and name in (ROLE, AUTHORIZATION):
             current_role(catalog, settings.identity(self._login))
         self.use(settings)
-        return self.get(name)
+        if "." in name and len(self._own_names) < MAX_SESSION_SETTINGS:
+            self._own_names |= {name}
+        return settings.get(name) if "." in name else self.get(name)
 
     text_of = staticmethod(text_of)
     check_default = staticmethod(check_default)
 
-    def listed(self) -> Sequence[tuple[str, str, str, bool]]:
-        """The name, value and description of each built-in setting, and whether SET can change it."""
-        return [
-            (name, self.get(name), setting.description, setting.read is not None)
-            for name, setting in sorted(SETTINGS.items())
-        ]
+    def listed(self) -> tuple[str, list[Row]]:
+        """The columns and rows of `pg_settings`."""
+        return DESCRIBED, [described(name, self.get(name), self.state.settings) for name in sorted(SETTINGS)]
 
     def cancel(self, number: int, *, is_operator: bool) -> bool:
         """See `Standings.cancel`."""

@@ -21,6 +21,7 @@ from mynode.session.runner import Runner
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
+    HISTORY_RETENTION,
     ISOLATION,
     ISOLATION_LEVELS,
     READ_ONLY,
@@ -28,6 +29,7 @@ from mynode.session.settings import (
     TRACE,
     read_value,
     shown,
+    shown_columns,
     shows_system,
     text_of,
 )
@@ -80,7 +82,7 @@ class StateControl:
                     raise ActiveTransactionError(f"{command_of(parsed)} cannot run inside a transaction block")
                 if isinstance(control, ast.AlterSystem):
                     require_operator(self._engine.catalog((yield from self._runner.source())), "change settings")
-                    self._standing.needs_defaults |= control.name == ISOLATION_LEVELS
+                    self._standing.needs_defaults |= control.name in (ISOLATION_LEVELS, HISTORY_RETENTION)
                 yield from self._autocommit.write(request, parsed)
             case ast.Show():
                 columns, rows = yield from self._shown(control)
@@ -109,7 +111,9 @@ class StateControl:
     def _shown(self, show: ast.Show) -> Steps[tuple[tuple[ColumnInfo, ...], list[Row]]]:
         if show.name == TRACE:
             return TRACE_COLUMNS, (yield from collect(self._standing.trace))
-        system = system_settings((yield from self._runner.source())) if shows_system(show) else {}
+        if show.name is not None and not shows_system(show):
+            return shown_columns(show), [(self._standing.get(show.name, show.position),)]
+        system = system_settings((yield from self._runner.source()))
         return shown(show, self._standing.state.settings, system | self._standing.computed_settings())
 
     def _discard_all(self) -> None:

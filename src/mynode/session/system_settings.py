@@ -23,6 +23,7 @@ from mynode.relation.catalog import Catalog, mark_changed
 from mynode.relation.defaults import SYSTEM, began_with_levels, change_default, defaults_for
 from mynode.relation.roles import Identity, id_of, identity
 from mynode.session.api import Completion
+from mynode.session.setting_values import read_boolean
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
@@ -33,7 +34,6 @@ from mynode.session.settings import (
     NO_ROLE,
     READ_ONLY,
     ROLE,
-    read_boolean,
     read_value,
     text_of,
 )
@@ -56,6 +56,8 @@ def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database
         stored = defaults_for(catalog.defaults, id_of(catalog.roles, login.login), database_named(catalog, database).id)
     levels = stored.pop(ISOLATION_LEVELS, "on" if DEFAULT_ISOLATION in stored or began_with_levels(view) else "off")
     found = {} if levels == "on" else {ISOLATION_LEVELS: levels}
+    if (entries := retention_of(view.tree).entries) != RETENTION_ENTRIES:
+        found[HISTORY_RETENTION] = str(entries)
     for name, text in stored.items():
         with suppress(SqlError):
             if name == ROLE and text != NO_ROLE:

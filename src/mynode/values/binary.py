@@ -1,4 +1,4 @@
-"""The text form of BYTEA: `\\x` and hexadecimal digits, such as `\\x00ff`. The older form with escapes is read, too."""
+"""The text form of BYTEA: `\\x` and hexadecimal digits, such as `\\x00ff`. There is also an older form with escapes."""
 
 from __future__ import annotations
 
@@ -7,12 +7,14 @@ from typing import Final
 
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.values.portions import change, joined, portions, unescape
+from mynode.values.styles import styles
 
 _NOT_HEXADECIMAL: Final = re.compile(r"[^0-9a-fA-F\s]|[^\x00-\x7f]")
 _OCTAL: Final = re.compile(rb"[0-3][0-7]{2}")
 _ESCAPES: Final = tuple(
     "\\\\" if byte == 0x5C else chr(byte) if 0 < byte < 0x80 else f"\\{byte:03o}" for byte in range(256)
 )
+_PRINTABLE: Final = tuple(_ESCAPES[byte] if 0x20 <= byte < 0x7F else f"\\{byte:03o}" for byte in range(256))
 
 
 def parse_bytes(text: str) -> bytes | None:
@@ -24,7 +26,9 @@ def parse_bytes(text: str) -> bytes | None:
 
 
 def format_bytes(value: bytes) -> str:
-    """The text form of the bytes."""
+    """The text form of the bytes, in the session's style."""
+    if styles().escapes_bytes:
+        return joined(("".join(map(_PRINTABLE.__getitem__, part)) for part in portions(value)), "")
     return f"\\x{value.hex()}"
 
 

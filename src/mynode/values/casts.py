@@ -60,7 +60,7 @@ from mynode.values.numeric import from_float, round_to_integer
 from mynode.values.portions import strip
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record
-from mynode.values.text import format_text, parse_text, shortened, to_char_byte, to_name
+from mynode.values.text import format_text, formatter, parse_text, shortened, to_char_byte, to_name
 from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import (
     ARRAYS,
@@ -317,7 +317,7 @@ _CASTS: Final = (
             source,
             target,
             CastLevel.ASSIGNMENT,
-            _TO_TEXTS.get(target, Inet.with_prefix if source is INET else format_text),
+            _TO_TEXTS.get(target, Inet.with_prefix if source is INET else formatter(source)),
         )
         for source in (*_NOT_TEXTS, RECORD)
         for target in TEXTS

@@ -3,7 +3,7 @@
 One regular expression reads the usual form, `2026-01-02 03:04:05.6`. Any other text is split into fields. What a number
 means depends on the fields before it:
 
-    1/2/2026      the first number is the month
+    1/2/2026      the first number is the month, or the day if the session's `datestyle` says so
     2 Jan 2026    it is the day, because the month has a name
     2026 Jan 2    it is the year, because it has more than two digits
 """
@@ -31,12 +31,14 @@ from mynode.values.datetimes import (
     shifted,
     with_offset,
 )
+from mynode.values.styles import styles
 from mynode.values.time_zones import fixed_zone, numeric_zone, offset_in, to_local, to_moment, zone_named
 
 _ISO: Final = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?(?:Z|([+-])(0\d|1[0-5])(?::?([0-5]\d))?)?)?",
     re.ASCII,
 )
+_BEYOND: Final = re.compile(r"10000-01-01([ T][\d:.+-]+)|0001-12-31([ T][\d:.+-]+) BC", re.ASCII)
 _FIELD: Final = re.compile(
     r"""
       (?P<time> \d+:[\d:.]* )
@@ -51,6 +53,7 @@ _FIELD: Final = re.compile(
     re.VERBOSE | re.ASCII,
 )
 _REST_OF_NAME: Final = re.compile(r"[-+/_.:a-z0-9]+")
+_DEPENDS_ON_ORDER: Final = re.compile(r"\s*\d\d?([-/.])\d\d?\1\d", re.ASCII)
 _CLOCK: Final = re.compile(r"(\d+):(\d*)(?::(\d*))?(?:\.(\d*))?")
 _GLUED: Final = re.compile(r"[a-z]\d|\d[a-z]")
 _PARTS: Final = re.compile(r"\d+|[a-z]+")
@@ -123,7 +126,15 @@ def parse_timestamptz(text: str, now: datetime | None = None) -> datetime:
 
     For `now` and the errors, see `parse_date`.
     """
-    return to_moment(*_parsed(text, "timestamp with time zone", now))
+    try:
+        return to_moment(*_parsed(text, "timestamp with time zone", now))
+    except DatetimeOverflowError:
+        found = _BEYOND.fullmatch(text)  # The moment may be in range, although its local day is not.
+        if found is None:
+            raise
+        if found[1] is not None:
+            return shifted(parse_timestamptz(f"9999-12-30{found[1]}"), timedelta(days=2))
+        return shifted(parse_timestamptz(f"0001-01-02{found[2]}"), timedelta(days=-2))
 
 
 def parse_time(text: str, now: datetime | None = None) -> time:
@@ -170,7 +181,8 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
         reader.read(words)
         return reader.found(), reader.zone
     except (ValueError, OverflowError):
-        raise DatetimeOverflowError(f'date/time field value out of range: "{shown}"') from None
+        hint = 'Perhaps you need a different "datestyle" setting.' if _DEPENDS_ON_ORDER.match(text) else None
+        raise DatetimeOverflowError(f'date/time field value out of range: "{shown}"', hint=hint) from None
     except InvalidTimeZoneOffsetError:
         raise InvalidTimeZoneOffsetError(f'time zone displacement out of range: "{shown}"') from None
     except _WrongForm:
@@ -351,7 +363,7 @@ class _Reader:
         This depends on its length and on the parts that are known.
         """
         known, number = self._known & _DATE, int(field)
-        is_year = len(field) > 2
+        is_year, order = len(field) > 2, styles().date_order
         may_be_year = (0, _MONTH) if self._has_named_month else (0,)
         if known == _DATE:
             self._read_run(field)
@@ -361,10 +373,10 @@ class _Reader:
         elif known == _YEAR | _MONTH and self._has_named_month and is_year and self._has_short_year:
             self._learn(_DAY)  # the first number was the day after all: 2 Jan 2026
             self._day, self._year, self._has_short_year = self._year, number, False
-        elif known == _MONTH | _DAY or (is_year and known in may_be_year):
+        elif known == _MONTH | _DAY or ((is_year or order == "YMD") and known in may_be_year):
             self._learn(_YEAR)
             self._year, self._has_short_year = number, not is_year
-        elif known & _MONTH:
+        elif known & _MONTH or (not known and order == "DMY"):
             self._learn(_DAY)
             self._day = number
         else:
@@ -388,7 +400,7 @@ class _Reader:
         if word in ("at", "on"):
             return
         if word in _MONTHS:
-            if self._known & _DATE == _MONTH and not self._has_named_month:  # 2 January: a day, no month
+            if self._known & (_MONTH | _DAY) == _MONTH and not self._has_named_month:  # 2 January: a day, no month
                 self._learn(_DAY)
                 self._day = self._month
             else:

@@ -13,7 +13,7 @@ from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final
 
 from mynode.base.sql_errors import DatetimeOverflowError
-from mynode.values.time_zones import offset_at, to_local
+from mynode.values.time_zones import offset_at
 
 EPOCH: Final = datetime(1970, 1, 1)
 EPOCH_UTC: Final = EPOCH.replace(tzinfo=UTC)
@@ -158,10 +158,15 @@ def format_datetime(value: date) -> str:
     """The text form in PostgreSQL's ISO style: `2026-01-02`, `2026-01-02 03:04:05.5` or `2026-01-02 03:04:05+00`."""
     if not isinstance(value, datetime):
         return value.isoformat()
-    local = value if value.tzinfo is None else to_local(value)
-    text = datetime.combine(local.date(), local.time()).isoformat(" ")
-    text = text.rstrip("0") if value.microsecond else text
-    return text if value.tzinfo is None else f"{text}{format_offset(offset_at(value))}"
+    if value.tzinfo is None:
+        text = value.isoformat(" ")
+        return text.rstrip("0") if value.microsecond else text
+    offset = offset_at(value)
+    try:
+        return format_datetime(value.replace(tzinfo=None) + offset) + format_offset(offset)
+    except OverflowError:  # In this zone, the moment is on the day after Python's last day, or before its first.
+        clock = format_time(after_midnight(since_midnight(value.time()) + offset)) + format_offset(offset)
+        return f"0001-12-31 {clock} BC" if value.year == 1 else f"10000-01-01 {clock}"
 
 
 def format_offset(offset: timedelta) -> str:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
@@ -31,8 +31,9 @@ from mynode.values.intervals import Interval
 from mynode.values.json_paths import parse_path
 from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import portions, strip
-from mynode.values.reals import to_real
+from mynode.values.reals import exact, to_real
 from mynode.values.records import Record, format_record
+from mynode.values.styles import styles
 from mynode.values.types import (
     BIGINT,
     BOOLEAN,
@@ -85,7 +86,8 @@ _SPACES: Final = " \t\n\r\f\v"
 _MAX_INTEGER_DIGITS: Final = 4_000
 """Python refuses to convert longer digit strings. None of them fits 64 bits, unless it begins with zeros."""
 _SHORTEST_FIXED_EXPONENT: Final = -4
-_LONGEST_FIXED_EXPONENT: Final = 14
+_FLOAT_DIGITS: Final = 15
+_REAL_DIGITS: Final = 6
 
 
 def check_text(text: str) -> str:
@@ -173,12 +175,32 @@ def format_text(value: Value) -> str:
     unreachable(f"no text form of {type(value).__name__}")
 
 
-def format_float(value: float) -> str:
-    """The shortest text that reads back as the same number. Values from 1e15 up have an exponent."""
+def formatter(type_: SqlType) -> Callable[[Any], str]:
+    """`format_text` for the values of a type. A REAL differs from a float only by its type."""
+    if type_.base is REAL:
+        return format_real
+    if type_.element is not None and type_.element.base is REAL:
+        return lambda value: format_array(value, formatter(REAL))
+    return format_text
+
+
+def format_real(value: float) -> str:
+    """The text form of a REAL."""
+    return format_float(value if styles().float_digits > 0 else exact(value), _REAL_DIGITS)
+
+
+def format_float(value: float, sure_digits: int = _FLOAT_DIGITS) -> str:
+    """The shortest text that reads back as the same number, unless the session wants it rounded.
+
+    Args:
+        sure_digits: how many digits the type always keeps. A number with more of them has an exponent.
+    """
     if value != value:
         return "NaN"
     if math.isinf(value):
         return "Infinity" if value > 0 else "-Infinity"
+    if (extra := styles().float_digits) < 1:
+        return f"{value:.{max(1, sure_digits + extra)}g}"
     sign = "-" if math.copysign(1.0, value) < 0 else ""
     mantissa, _, exponent_text = repr(abs(value)).partition("e")
     whole, _, fraction = mantissa.partition(".")
@@ -189,7 +211,7 @@ def format_float(value: float) -> str:
     digits = digits.rstrip("0")
     if not digits:
         return f"{sign}0"
-    if exponent < _SHORTEST_FIXED_EXPONENT or exponent > _LONGEST_FIXED_EXPONENT:
+    if exponent < _SHORTEST_FIXED_EXPONENT or exponent >= sure_digits:
         tail = f".{digits[1:]}" if len(digits) > 1 else ""
         return f"{sign}{digits[0]}{tail}e{'-' if exponent < 0 else '+'}{abs(exponent):02d}"
     if exponent < 0:

@@ -21,7 +21,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from functools import cache, lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 from zoneinfo import TZPATH, ZoneInfo, available_timezones
 
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
@@ -78,9 +78,18 @@ _CHANGING: Final = {
     "yekt": "Asia/Yekaterinburg",
 }
 """The most common abbreviations whose offset has changed. Each maps to a zone that no longer has summer time."""
+_WITH_SUMMER_TIME: Final = {
+    "CET": "Europe/Brussels",
+    "EET": "Europe/Athens",
+    "MET": "Europe/Brussels",
+    "WET": "Europe/Lisbon",
+}
+"""Abbreviations that are also zones. Not every machine has the files with these old names."""
 _POSIX: Final = re.compile(r"(?:[A-Za-z]*|<[A-Za-z0-9:+-]+>)([+-]?)(\d{1,2})(?::(\d\d)(?::(\d\d))?)?", re.ASCII)
 _OFFSET: Final = re.compile(r"([+-])\s*(\d+)(?::(\d*)(?::(\d*))?)?")
 _LONGEST_NAME: Final = 255
+_FIRST_SAFE: Final = datetime(1, 1, 2, tzinfo=UTC)
+_LAST_SAFE: Final = datetime(9999, 12, 30, tzinfo=UTC)
 MAX_ZONE_HOURS: Final = 15
 
 
@@ -120,7 +129,13 @@ def to_moment(local: datetime, zone: tzinfo | None = None) -> datetime:
 def offset_at(moment: datetime) -> timedelta:
     """How far the session's time zone is east of UTC at a moment."""
     zone = _SESSION_ZONE.get()
-    return timedelta() if zone is UTC else to_local(moment, zone) - moment.replace(tzinfo=None)
+    if zone is UTC:
+        return timedelta()
+    if (
+        not _FIRST_SAFE <= moment <= _LAST_SAFE
+    ):  # The local time may not exist in Python. No zone changes on those days.
+        moment = min(max(moment, _FIRST_SAFE), _LAST_SAFE)
+    return to_local(moment, zone) - moment.replace(tzinfo=None)
 
 
 def zone_named(name: str) -> tzinfo:
@@ -129,6 +144,27 @@ def zone_named(name: str) -> tzinfo:
     if found is None:
         raise InvalidParameterValueError(f'time zone "{name[:_LONGEST_NAME]}" not recognized')
     return found
+
+
+class NamedZone(NamedTuple):
+    """A time zone, and its name in the usual spelling."""
+
+    name: str
+    zone: tzinfo
+
+
+@lru_cache(64)
+def setting_zone(name: str) -> NamedZone:
+    """The zone for the setting `timezone`. Raises `InvalidParameterValueError`.
+
+    Here `CET` is the zone with summer time. In the text of a time and in AT TIME ZONE, it is the abbreviation.
+    """
+    if name.upper() in _WITH_SUMMER_TIME:
+        return NamedZone(name.upper(), zone_named(_WITH_SUMMER_TIME[name.upper()]))
+    zone = zone_named(name)
+    if isinstance(zone, ZoneInfo):
+        return NamedZone(zone.key, zone)
+    return NamedZone(name.upper().replace("ETC/", "Etc/").replace("ZULU", "Zulu"), zone)
 
 
 def numeric_zone(text: str) -> tzinfo | None:

@@ -17,6 +17,7 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, substitute
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.styles import usual_styles
 from mynode.values.time_zones import session_zone, use_session_zone
 from mynode.values.types import SqlType
 
@@ -102,6 +103,7 @@ def in_utc() -> Iterator[None]:
     zone = session_zone()
     use_session_zone(UTC)
     try:
-        yield
+        with usual_styles():
+            yield
     finally:
         use_session_zone(zone)

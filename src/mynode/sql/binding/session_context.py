@@ -7,11 +7,12 @@ from typing import TypeAlias
 
 from mynode.relation.names import SearchPath, search_path
 from mynode.values.interval_texts import interval_style
+from mynode.values.styles import Styles, styles
 from mynode.values.time_zones import session_zone
 
-SessionContext: TypeAlias = tuple[tzinfo, str, SearchPath]
+SessionContext: TypeAlias = tuple[tzinfo, str, Styles, SearchPath]
 
 
 def session_context() -> SessionContext:
-    """The time zone, the style of intervals and the search path of the current statement."""
-    return session_zone(), interval_style(), search_path()
+    """The time zone, the styles of values and the search path of the current statement."""
+    return session_zone(), interval_style(), styles(), search_path()

@@ -89,8 +89,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime, *, is_
         return []
     rows: Sequence[Row]
     if name == SETTINGS_TABLE:
-        columns = "name setting short_desc context"
-        rows = [(*setting, "user" if can_be_set else "internal") for *setting, can_be_set in settings.listed()]
+        columns, rows = settings.listed()
     else:
         columns, rows = settings.live_rows(name, now, is_operator=is_operator)
     return list(_completed(name, columns, rows))

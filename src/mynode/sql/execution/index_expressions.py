@@ -15,6 +15,7 @@ from mynode.sql.binding.index_expressions import bound_index, shown_index
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.syntax.keywords import quoted
+from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
 
 
@@ -40,7 +41,14 @@ class _Expressions:
         bound = bound_index(table, index, columns)
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
         compute = Compiler(columns).rows(bound.condition, values)
-        return lambda row: next(iter(compute((row,), NO_CONTEXT)), None)
+
+        def for_every_session(row: Row) -> Row | None:
+            if styles() is USUAL_STYLES:
+                return next(iter(compute((row,), NO_CONTEXT)), None)
+            with usual_styles():  # A cast to TEXT must find the entry that another session has written.
+                return for_every_session(row)
+
+        return for_every_session
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         keys = shown_index(table, index).keys

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from datetime import date, datetime, timedelta
 from typing import Final
 
+from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item, ordinal_suffix, template_reader
 from mynode.values.datetimes import DAYS, MONTHS, format_offset, midnight
@@ -97,7 +98,10 @@ def time_to_text(value: datetime, template: str) -> str | None:
     A time with a zone is written in the session's zone.
     """
     if value.tzinfo is not None:
-        value = value.astimezone(session_zone())
+        try:
+            value = value.astimezone(session_zone())
+        except OverflowError:
+            raise DatetimeOverflowError("timestamp out of range") from None
     return "".join([_written(item, value) for item in date_items(template)]) if template else None
 
 

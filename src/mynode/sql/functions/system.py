@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from datetime import date, datetime
 from random import Random
 from typing import Any, Final, Protocol
 
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
-from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, UndefinedSettingError
+from mynode.base.sql_errors import (
+    FeatureNotSupportedError,
+    InsufficientPrivilegeError,
+    NullValueNotAllowedError,
+    UndefinedSettingError,
+)
 from mynode.base.versions import SERVER_VERSION
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.roles import OPERATOR, identity
@@ -39,8 +44,8 @@ class SessionSettings(Protocol):
     def reload(self) -> None:
         """Read the stored defaults again before the next statement outside a transaction."""
 
-    def listed(self) -> Sequence[tuple[str, str, str, bool]]:
-        """All settings: name, value, description, and whether each can be set."""
+    def listed(self) -> tuple[str, list[Row]]:
+        """The names of the columns, and the rows, of `pg_settings`."""
 
     def live_rows(self, name: str, now: datetime, *, is_operator: bool) -> tuple[str, list[Row]]:
         """The names of the columns, and the rows, of a system table about the running node."""
@@ -120,8 +125,11 @@ def _setting_if_known(context: _Context, name: str, missing_ok: bool) -> str | N
         raise
 
 
-def _set_config(context: _Context, name: str, text: str, is_local: bool) -> str:
-    return settings_of(context).set(_known_length(name), text, local=is_local, catalog=context.catalog())
+def _set_config(context: _Context, name: str | None, text: str | None, is_local: bool | None) -> str:
+    """A NULL value means RESET."""
+    if name is None:
+        raise NullValueNotAllowedError("SET requires parameter name")
+    return settings_of(context).set(_known_length(name), text, local=bool(is_local), catalog=context.catalog())
 
 
 def _reload(context: _Context) -> bool:
@@ -165,7 +173,7 @@ SYSTEM: Final = (
     ),
     Function("pg_backend_pid", (), INTEGER, lambda context: settings_of(context).number, takes_context=True),
     Function("pg_cancel_backend", (INTEGER,), BOOLEAN, _cancel, takes_context=True, volatile=True),
-    Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, takes_context=True, volatile=True),
+    Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
     Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),

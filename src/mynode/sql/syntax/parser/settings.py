@@ -18,6 +18,8 @@ def parse_set(cursor: Cursor) -> ast.SetVariable | ast.SetTransaction | ast.SetC
     local = False
     if cursor.symbol in ("LOCAL", "SESSION") and cursor.following.symbol not in ("TO", "=", "."):
         local = cursor.advance().symbol == "LOCAL"
+    if cursor.symbol == "SESSION" and cursor.following.value in ("authorization", "characteristics"):
+        cursor.advance()
     if cursor.symbol == "TRANSACTION" or cursor.token.value == "characteristics":
         return _parse_set_transaction(cursor, position)
     if cursor.token.value == "constraints" and cursor.following.symbol not in ("TO", "=", "."):
@@ -29,8 +31,8 @@ def _parse_assignment(cursor: Cursor, position: int, *, local: bool = False) -> 
     if cursor.token.value in ("role", "authorization") and cursor.following.symbol not in ("TO", "=", "."):
         return _parse_set_role(cursor, position, local=local)
     if cursor.symbol == "TIME" and cursor.following.symbol == "ZONE":
-        name = _parse_name(cursor)
-    elif cursor.token.value == "schema" and cursor.following.symbol == STRING:
+        return ast.SetVariable(_parse_name(cursor), _parse_zone(cursor), local, position)
+    if cursor.token.value == "schema" and cursor.following.symbol == STRING:
         name = "search_path"
         cursor.advance()
     elif cursor.token.value == "names" and cursor.following.symbol == STRING:
@@ -41,6 +43,24 @@ def _parse_assignment(cursor: Cursor, position: int, *, local: bool = False) -> 
         if not cursor.accept("TO"):
             cursor.expect("=")
     return ast.SetVariable(name, _parse_values(cursor), local, position)
+
+
+def _parse_zone(cursor: Cursor) -> tuple[str, ...] | None:
+    """`value`, `INTERVAL 'text' [HOUR [TO MINUTE]]`, LOCAL or DEFAULT after TIME ZONE."""
+    if cursor.accept("LOCAL"):
+        return None
+    if not cursor.accept("INTERVAL"):
+        return _parse_values(cursor)
+    text = cursor.expect(STRING).value
+    if cursor.token.value == "hour":
+        cursor.advance()
+        if not cursor.accept("TO"):
+            text = f"{text.partition(':')[0]} hours"
+        elif cursor.word("MINUTE").value != "minute":
+            raise cursor.unsupported("a time zone with other fields than HOUR TO MINUTE is")
+        elif ":" not in text:
+            text = f"{text} minutes"
+    return (f"INTERVAL '{text}'",)
 
 
 def _parse_set_role(cursor: Cursor, position: int, *, local: bool) -> ast.SetVariable:
@@ -115,8 +135,6 @@ def _parse_isolation_level(cursor: Cursor) -> str:
 def parse_reset(cursor: Cursor) -> ast.SetVariable:
     """`RESET name | ALL | SESSION AUTHORIZATION`."""
     position = cursor.advance().position
-    if cursor.accept_words("SESSION", "AUTHORIZATION"):
-        return ast.SetVariable("session_authorization", None, local=False, position=position)
     return ast.SetVariable(_parse_name_or_all(cursor), None, local=False, position=position)
 
 
@@ -193,6 +211,9 @@ def _parse_name(cursor: Cursor) -> str:
         return "timezone"
     if cursor.symbol == "TRANSACTION" and cursor.accept_words("TRANSACTION", "ISOLATION", "LEVEL"):
         return "transaction_isolation"
+    if cursor.symbol == "SESSION" and cursor.following.symbol == "AUTHORIZATION":
+        cursor.accept_words("SESSION", "AUTHORIZATION")
+        return "session_authorization"
     name = cursor.name("a setting name").value
     while cursor.symbol == ".":
         cursor.advance()
