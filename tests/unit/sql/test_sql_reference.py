@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from mynode.sql.syntax.keywords import FUNCTION_ONLY, RESERVED
 from mynode.sql.syntax.parser.refused import REFUSED
 from mynode.sql.syntax.tokens import END, tokenize
@@ -12,7 +14,8 @@ from mynode.values.text import format_text
 from mynode.values.types import Value
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
-REFERENCE = (Path(__file__).parents[3] / "docs" / "sql.md").read_text()
+DOCS = Path(__file__).parents[3] / "docs"
+REFERENCE = (DOCS / "sql.md").read_text()
 
 
 def answer(session: LocalSession, sql: str) -> list[str]:
@@ -29,10 +32,10 @@ def shown(value: Value) -> str:
     return "NULL" if value is None else format_text(value)
 
 
-def examples() -> list[tuple[str, list[str]]]:
+def examples(page: str = REFERENCE) -> list[tuple[str, list[str]]]:
     """The statements of the page, each with the comments that follow it."""
     found: list[tuple[str, list[str]]] = []
-    for block in re.findall(r"^```sql\n(.*?)^```", REFERENCE, re.DOTALL | re.MULTILINE):
+    for block in re.findall(r"^```sql\n(.*?)^```", page, re.DOTALL | re.MULTILINE):
         for line in block.splitlines():
             if line.startswith("-- "):
                 found[-1][1].append(line[3:])
@@ -41,9 +44,10 @@ def examples() -> list[tuple[str, list[str]]]:
     return found
 
 
-def test_the_examples_answer_what_the_page_says() -> None:
+@pytest.mark.parametrize("page", [DOCS / "sql.md", *sorted(DOCS.glob("sql/*.md"))], ids=lambda page: page.stem)
+def test_the_examples_answer_what_the_page_says(page: Path) -> None:
     session = SessionDatabase().session()
-    for statement, expected in examples():
+    for statement, expected in examples(page.read_text()):
         assert (statement, answer(session, statement)) == (statement, expected)
 
 
