@@ -37,15 +37,15 @@ def check_counter(history: Sequence[Operation]) -> list[Anomaly]:
     calls = sorted(each.called for each in adds)
     seen = sorted(_done(history, "add", "read"), key=lambda pair: pair[0].returned)
     returns = [operation.returned for operation, _ in seen]
-    highest = [*accumulate(seen, lambda a, b: b if b[1] > a[1] else a)]
+    highest = [*accumulate((value for _, value in seen), max)]
     anomalies = [Anomaly("lost update", each.operations) for each in check_unique(adds)]
     for operation, value in seen:
         if value > (most := bisect_right(calls, operation.returned)):
             anomalies.append(Anomaly("counted too much", (operation,), (f"at most {most} additions have happened",)))
-        if earlier := bisect_left(returns, operation.called):
-            other, least = highest[earlier - 1]
-            if value < least + (operation.function == "add"):
-                anomalies.append(Anomaly("counter went back", (other, operation)))
+        earlier = bisect_left(returns, operation.called)
+        if earlier and value < highest[earlier - 1] + (operation.function == "add"):
+            other, _ = seen[highest.index(highest[earlier - 1])]
+            anomalies.append(Anomaly("counter went back", (other, operation)))
     return anomalies
 
 
