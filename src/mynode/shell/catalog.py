@@ -19,14 +19,14 @@ _REST = (
     ELSE coalesce(column_default, 'GENERATED ALWAYS AS (' || generation_expression || ') STORED') END
     FROM information_schema.columns WHERE table_name = ?
     AND (is_identity = 'YES' OR column_default IS NOT NULL OR is_generated = 'ALWAYS') ORDER BY ordinal_position""",
-    """SELECT constraint_name, check_clause FROM information_schema.check_constraints
-    JOIN information_schema.table_constraints USING (constraint_name) WHERE table_name = ? ORDER BY 1""",
+    """SELECT conname, pg_get_constraintdef(c.oid, true) FROM pg_constraint AS c JOIN pg_class AS t ON t.oid = conrelid
+    WHERE contype = 'c' AND relname = ? ORDER BY 1""",
     """SELECT constraint_name, string_agg(k.column_name, ', ' ORDER BY k.ordinal_position),
     (SELECT min(u.table_name) FROM information_schema.constraint_column_usage AS u
     WHERE u.constraint_name = r.constraint_name), 'ON DELETE ' || delete_rule || ' ON UPDATE ' || update_rule
     FROM information_schema.referential_constraints AS r JOIN information_schema.key_column_usage AS k
     USING (constraint_name) WHERE k.table_name = ? GROUP BY constraint_name, delete_rule, update_rule ORDER BY 1""",
-    "SELECT view_definition FROM information_schema.views WHERE table_name = ?",
+    "SELECT pg_get_viewdef(oid, true) FROM pg_class WHERE relkind = 'v' AND relname = ?",
 )
 """The queries of `describe_rest`, each with a table's name as its parameter."""
 
@@ -68,12 +68,12 @@ async def describe_rest(session: Session, table: str) -> dict[str, list[str]]:
     defaults, checks, references, queries = [(await session.execute(query, values)).rows for query in _REST]
     found = {
         "Defaults:": [f"{quoted(str(name))}: {default!s}" for name, default in defaults],
-        "Check constraints:": [f'"{name!s}" CHECK ({condition!s})' for name, condition in checks],
+        "Check constraints:": [f'"{name!s}" {condition!s}' for name, condition in checks],
         "Foreign keys:": [
             f'"{name!s}" FOREIGN KEY ({columns!s}) REFERENCES {quoted(str(other))} {actions!s}'
             for name, columns, other, actions in references
         ],
-        "View:": [str(query) for (query,) in queries],
+        "View:": [line for (query,) in queries for line in str(query).splitlines()],
     }
     return {heading: lines for heading, lines in found.items() if lines}
 

@@ -189,7 +189,7 @@ async def _read_schema(client: Client) -> _Schema:
         version = (await session.execute("SELECT 1")).version
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
-        before = [row[0] for query in (_SCHEMAS, _ENUMS, _DOMAINS) for row in await texts(query)]
+        before = [row[0] for query in (_SCHEMAS, _ENUMS) for row in await texts(query)]
         names = {oid: name for oid, name, _ in relations}
         after = [create for oid, create in indexes if oid in names]
         identities: dict[str, str] = {}
@@ -204,6 +204,7 @@ async def _read_schema(client: Client) -> _Schema:
                 after.append(f"ALTER SEQUENCE {name} OWNED BY {column}")
             ((last, is_called),) = await texts(f"SELECT last_value, is_called::text FROM {name}")
             after.append(f"SELECT setval({_literal(name)}, {last}, {is_called})")
+        before += [create for (create,) in await texts(_DOMAINS)]  # after the sequences, which their defaults can use
         views = {
             name: (await texts("SELECT pg_get_viewdef(?::oid)", oid))[0][0]
             for oid, name, kind in relations

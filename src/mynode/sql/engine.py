@@ -70,6 +70,7 @@ from mynode.sql.execution.build import Builder
 from mynode.sql.execution.context import Execute, Execution
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
+from mynode.sql.execution.dependents import with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.optimizer import optimize
@@ -435,6 +436,7 @@ def _plan(
         execute = builder.statement(node)
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices))
+        execute = with_dependents(execute, parsed.ast, node, catalog)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     except UndefinedColumnError as error:

@@ -79,7 +79,7 @@ def test_describe_shows_a_table_with_its_constraints(mynode: Mynode, tmp_path: P
     assert (code, err) == (0, "")
     assert [line for line in out.split("\n") if line and line[0] not in "+|("] == [
         "Defaults:",
-        "    n: 2 + 3",
+        "    n: (2 + 3)",
         "Check constraints:",
         '    "Big "Pay_n_check" CHECK (n > 0)',
         "Foreign keys:",
@@ -89,7 +89,8 @@ def test_describe_shows_a_table_with_its_constraints(mynode: Mynode, tmp_path: P
         "Defaults:",
         "    id: nextval('account_id_seq'::regclass)",
         "View:",
-        "    SELECT id FROM account",
+        "     SELECT account.id",
+        "       FROM account;",
     ]
 
 

@@ -63,7 +63,7 @@ REFERENCES = (
     "pg_index indrelid pg_class",
     "pg_opclass opcfamily pg_opfamily",
     "pg_sequence seqrelid pg_class",
-    "pg_depend refobjid pg_class",
+    "pg_rewrite ev_class pg_class",
     "pg_type typinput pg_proc",
     "pg_type typarray pg_type",
 )

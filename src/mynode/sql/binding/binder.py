@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due
@@ -29,6 +30,7 @@ from mynode.sql.binding.domains import in_domain
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import domain_named, resolve_type
+from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.ordered_sets import ordered_set
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if
@@ -160,6 +162,10 @@ class Binder:
     def bind(self, node: ast.Expression) -> Expression:
         """The bound expression. Its type can still be UNKNOWN, for a literal like 'a', a parameter or NULL."""
         pause_if_due()
+        notes = current_notes()
+        return self._bound(node) if notes is None else notes.add(node, self._bound(node))
+
+    def _bound(self, node: ast.Expression) -> Expression:
         match node:
             case ast.ColumnReference():
                 return self._column(node)
@@ -269,16 +275,28 @@ class Binder:
             found = self._whole_row(node.column, node.position)
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
 
-    def _whole_row(self, table: str, position: int) -> Expression | None:
+    def _whole_row(self, table: str, position: int, *, as_written: bool = False) -> Expression | None:
         """The named table's row as one value; None if there is no such table. It is NULL in an unmatched outer join
         row.
+
+        Args:
+            as_written: in a view, take the columns as they were when it was created, and not as they are now.
         """
         if self._scope.has_source(table):
             source = self._scope.source(table, position)
+            source = replace(source, columns=source.row) if source.row and not as_written else source
             self._use(source.all_columns, position)
             return whole_row(source, self._ids.id())
-        found = None if self._outer is None else self._outer._whole_row(table, position)
+        found = None if self._outer is None else self._outer._whole_row(table, position, as_written=as_written)
         return found and as_outer(found, columns_in(found))
+
+    def row_to_take_apart(self, node: ast.Expression) -> Expression:
+        """The row in `(row).name`, `(row).*` or `ROW(row.*)`. In a view, these name columns, so they do not change."""
+        bound = self.value(node)
+        match node:
+            case ast.WholeRow(table) | ast.ColumnReference(None, table) if isinstance(bound, Call | Case):
+                return self._whole_row(table, node.position, as_written=True) or bound
+        return bound
 
     def _use(self, columns: Iterable[PlanColumn], position: int) -> None:
         if not self.in_aggregate:
@@ -289,6 +307,7 @@ class Binder:
         column = self._scope.find(node.table, node.column, node.position)
         if column is not None:
             self._use((column,), node.position)
+            note_columns((column,))
             return ColumnValue(column)
         if self._outer is None or (node.table is not None and self._scope.has_source(node.table)):
             return None
@@ -330,10 +349,14 @@ class Binder:
     def _entries(self, row: ast.RowValue) -> Iterator[Expression]:
         """The entries of a row. In `ROW(t.*, 1)`, each column of `t` is an entry."""
         for entry in row.entries:
-            bound = self.bind(entry)
-            if isinstance(entry, ast.WholeRow) and isinstance(bound, Case):  # the optional side of an outer join
+            if not isinstance(entry, ast.WholeRow):
+                yield self.bind(entry)
+                continue
+            bound = self.row_to_take_apart(entry)
+            if isinstance(bound, Case):  # the optional side of an outer join
                 ((_, bound),) = bound.branches
-            yield from entries_of(bound) if isinstance(entry, ast.WholeRow) and bound.type.fields else (bound,)
+            note_columns(columns_in(bound))
+            yield from entries_of(bound) if bound.type.fields else (bound,)
 
     def _operator(self, symbol: str, operands: Sequence[ast.Expression], position: int) -> Expression:
         return self._calls.operator(symbol, list(map(self.bind, operands)), _positions(operands), position)
@@ -482,7 +505,9 @@ class Binder:
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:
             raise FeatureNotSupportedError('row expansion via "*" is not supported here', position=node.position)
-        return entry_named(self.value(node.row), node.name, node.position)
+        entry = entry_named(self.row_to_take_apart(node.row), node.name, node.position)
+        note_columns(columns_in(entry))
+        return entry
 
     def _each_row(self, call: Call, position: int) -> Expression:
         if self.in_aggregate or (self.windows is not None and self.windows.refusal):
@@ -559,7 +584,7 @@ class Binder:
     # --- sub-queries --------------------------------------------------------------------------------------------------
 
     def _subquery_value(self, node: SubqueryNode) -> Expression:
-        return self._results.reused((node, self.in_aggregate), lambda: self._results.value(node, self))
+        return self._results.reused(node, self.in_aggregate, lambda: self._results.value(node, self))
 
     def row_of(self, query: ast.Query) -> tuple[Expression, ...]:
         """The values of a sub-query's only row. If there is no row, all are NULL."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
+from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.conversions import cast_function, is_same_value, restricting_function
 from mynode.sql.functions.function import Function
@@ -27,15 +28,19 @@ def coerce(
     constant that cannot be converted.
     """
     pause_if_due()
+    written = expression
     try:
         if target.base is INTERVAL and target.modifiers and isinstance(expression, Constant):
             expression = _with_unit(expression, target)
         converted = _converted(expression, target.base, level, parameters)
         restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT)
-        return converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
+        result = converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
     except SqlError as error:
         error.position = error.position or position
         raise
+    if converted is not None and converted is not written and (notes := current_notes()) is not None:
+        notes.add_cast(written, converted)
+    return result
 
 
 def _with_unit(constant: Constant, target: SqlType) -> Constant:

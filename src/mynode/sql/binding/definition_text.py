@@ -1,110 +1,607 @@
-"""Bound expressions as PostgreSQL shows them in definitions, such as those of `pg_indexes`.
+"""Prints stored expressions exactly as PostgreSQL 15 does, because clients parse the text or compare it with their own.
 
-For example, `b IN ('x', 'y')` becomes `(b = ANY (ARRAY['x'::text, 'y'::text]))`.
+    written        b IN ('x', 'y') AND price > 0
+    printed        ((b = ANY (ARRAY['x'::text, 'y'::text])) AND (price > (0)::numeric))
+    pretty         (b = ANY (ARRAY['x'::text, 'y'::text])) AND price > 0::numeric
+
+The printer walks the syntax tree, and takes the types of constants and the implicit casts from the binder's `Notes`.
+Constants and names are printed for the current session: in its time zone, and without the schemas on its search path.
+`catalog.view_definition` adds queries.
 """
 
 from __future__ import annotations
 
 import re
-from typing import Final
+from collections.abc import Callable, Iterable, Sequence
+from decimal import Decimal
+from enum import Enum, auto
+from typing import Final, NamedTuple
 
-from mynode.sql.binding.names import full_type_name
-from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.plan.expression_text import describe, literal
-from mynode.sql.plan.expressions import (
-    And,
-    Call,
-    Chain,
-    Coalesce,
-    ColumnValue,
-    Constant,
-    Expression,
-    InList,
-    IsNull,
-    Not,
-    PlanColumn,
-    PreviousValue,
-    children,
-    conjuncts,
-    with_children,
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due
+from mynode.relation.names import RelationKey, name_of, relation_key
+from mynode.sql.binding.names import domain_named, resolve_type, schema_of_enum, visible_relation, visible_type
+from mynode.sql.binding.notes import Notes, taking_notes
+from mynode.sql.binding.session_context import as_stored
+from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.functions.object_names import read_name
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
+from mynode.sql.syntax.keywords import string_literal
+from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.sql.syntax.tokens import tokenize
+from mynode.values.text import format_text, parse_text
+from mynode.values.types import (
+    ANY,
+    BIGINT,
+    BOOLEAN,
+    BYTEA,
+    DATE,
+    FLOAT,
+    INTEGER,
+    INTEGERS,
+    MAX_INTEGER,
+    NAME,
+    NUMERIC,
+    REAL,
+    REGCLASS,
+    TEXT,
+    TEXTS,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UNKNOWN,
+    VARCHAR,
+    SqlType,
+    Value,
+    has_rows,
 )
-from mynode.sql.syntax.keywords import quoted
-from mynode.values.types import INTEGERS, NUMERIC, TEXT, VARCHAR
 
-_LIKE: Final = {"like": "~~", "ilike": "~~*"}
-_CAST_NAME: Final = re.compile(r'\(("[^"]*"|\w+)\)::')
+NEW_LINE: Final = "\0"
+"""A line break of the layout, as opposed to one in a constant. The spaces before it are removed at the end."""
+_BREAKS: Final = re.compile(f" *{NEW_LINE}")
+_CASE_INDENT: Final = 4
 
-
-def definition_text(expression: Expression) -> str:
-    """The expression with parentheses around every operator, and the types of its constants."""
-    match expression:
-        case ColumnValue(column):
-            return quoted(column.name)
-        case Constant():
-            return _constant(expression)
-        case Not(IsNull(operand)):
-            return f"({definition_text(operand)} IS NOT NULL)"
-        case InList(operand, items):
-            return f"({_operand(operand)} = ANY (ARRAY[{', '.join(map(definition_text, items))}]))"
-        case Call(function, (text, pattern, _)) if function.name in _LIKE:
-            return f"({_operand(text)} {_LIKE[function.name]} {definition_text(pattern)})"
-        case Call(function, (Constant(value=str() as field), time)) if function.name == "extract":
-            return f"EXTRACT({field} FROM {definition_text(time)})"
-        case Call(function, (operand, *_)) | Chain(_, (operand, Call(function, (PreviousValue(), *_)))) if (
-            function.name.startswith(CAST_SYMBOL)
-        ):
-            return f"({definition_text(operand)}){function.name}"
-    parts = [_as_written(part, expression) for part in children(expression)]
-    return describe(with_children(expression, parts))
-
-
-def pretty_text(expression: Expression) -> str:
-    """Like `definition_text`, but with fewer parentheses, as for `pg_get_indexdef(oid, 0, true)`."""
-    if isinstance(expression, And):
-        return " AND ".join(map(pretty_text, conjuncts(expression)))
-    text = _CAST_NAME.sub(r"\1::", definition_text(expression))
-    return text[1:-1] if _is_enclosed(text) else text
-
-
-def key_text(expression: Expression, *, pretty: bool = False) -> str:
-    """The expression as a column of an index: everything except a call is in parentheses."""
-    text = pretty_text(expression) if pretty else definition_text(expression)
-    is_call = isinstance(expression, Coalesce) or (
-        isinstance(expression, Call)
-        and not expression.function.is_operator
-        and not expression.function.name.startswith(CAST_SYMBOL)
+_COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
+_ARITHMETIC: Final = {"+": 1, "-": 1, "*": 2, "/": 2, "%": 2}
+"""The only operators whose precedence lets the pretty form leave out parentheses."""
+_MIXED: Final[Sequence[tuple[Sequence[SqlType], Sequence[str]]]] = (
+    (INTEGERS, (*_COMPARISONS, "+", "-", "*", "/", "<<", ">>")),
+    ((REAL, FLOAT), (*_COMPARISONS, "+", "-", "*", "/")),
+    ((DATE, TIMESTAMP, TIMESTAMPTZ), _COMPARISONS),
+    ((DATE, TIMESTAMP), ("+", "-")),
+    ((NAME, TEXT), (*_COMPARISONS, "~~", "!~~", "~", "!~")),
+)
+"""Types that PostgreSQL's operators mix without a cast, and these operators."""
+_KEYWORD_VALUES: Final = frozenset(
+    (
+        *("current_catalog", "current_date", "current_role", "current_time", "current_timestamp", "current_user"),
+        *("localtime", "localtimestamp", "session_user"),
     )
-    return text if is_call else f"({text})"
+)
+_KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
+_OF_RELATIONS: Final = frozenset(
+    (
+        *("currval", "nextval", "setval"),
+        *("pg_indexes_size", "pg_relation_size", "pg_table_size", "pg_total_relation_size"),
+    )
+)
+_TRIMS: Final = {"btrim": "BOTH", "ltrim": "LEADING", "rtrim": "TRAILING", "trim": "BOTH"}
+_WORDS_BEFORE: Final = {"substring": ("", " FROM ", " FOR "), "overlay": ("", " PLACING ", " FROM ", " FOR ")}
 
 
-def _as_written(part: Expression, parent: Expression) -> Expression:
-    """A column that `describe` prints as the text of this part."""
-    text = _operand(part) if isinstance(parent, Call) else definition_text(part)
-    return ColumnValue(PlanColumn(0, text, part.type, nullable=True))
+def relation_argument(call: ast.FunctionCall) -> ast.Expression | None:
+    """The argument that is a `regclass`, as in `nextval('counter')`, if the function has one."""
+    return call.arguments[0] if call.name in _OF_RELATIONS and call.arguments else None
 
 
-def _operand(expression: Expression) -> str:
-    """An operand or argument. PostgreSQL has no operators for VARCHAR, so it casts such columns to TEXT."""
-    text = definition_text(expression)
-    is_varchar = isinstance(expression, ColumnValue) and expression.type is VARCHAR
-    return f"({text})::text" if is_varchar else text
+def expression_text(
+    text: str,
+    bind: Callable[[ast.Expression], object],
+    *,
+    pretty: bool = False,
+    of_domain: bool = False,
+    in_utc: bool = False,
+) -> str:
+    """A stored expression as `pg_get_expr` prints it. Raises the errors of `bind`. For `in_utc`, see `as_stored`."""
+    tree = parse_stored_expression(text)
+    with taking_notes() as notes, as_stored(in_utc=in_utc):
+        bind(tree)
+    return laid_out(ExpressionPrinter(text, notes, pretty=pretty, of_domain=of_domain).piece(tree).text)
 
 
-def _constant(constant: Constant) -> str:
-    value, type_ = constant.value, TEXT if constant.type is VARCHAR else constant.type
-    text, single = literal(value), type_.element or type_
-    if single.labels:
-        return f"{text}::{full_type_name(single.oid, single.name)}{'' if type_ is single else '[]'}"
-    if isinstance(value, bool) or (type_ in (*INTEGERS, NUMERIC) and value is not None and not text.startswith("-")):
+def key_text(text: str, printed: str) -> str:
+    """A printed expression as a column of an index: everything except a call is in parentheses."""
+    is_call = isinstance(parse_stored_expression(text), ast.FunctionCall) and not printed.startswith("(")
+    return printed if is_call else f"({printed})"
+
+
+def laid_out(text: str) -> str:
+    """The text with real line breaks."""
+    return _BREAKS.sub("\n", text)
+
+
+class Shape(Enum):
+    """What the pretty form must know about a printed expression, to decide whether it needs parentheses."""
+
+    ATOM = auto()
+    OPERATOR = auto()
+    TEST = auto()
+    WITH_ARRAY = auto()
+    NOT = auto()
+    AND = auto()
+    OR = auto()
+
+
+class Piece(NamedTuple):
+    """A printed expression. `symbol` is its operator, if it has two operands."""
+
+    text: str
+    shape: Shape = Shape.ATOM
+    symbol: str = ""
+
+
+class ExpressionPrinter:
+    """Prints the expressions of one stored text.
+
+    Attributes:
+        indent: the indentation of the next line, in spaces.
+    """
+
+    def __init__(self, text: str, notes: Notes, *, pretty: bool, of_domain: bool = False) -> None:
+        self._text = text
+        self._of_domain = of_domain
+        self._previous = Piece("")
+        self._in_chain = False
+        self.notes = notes
+        self.pretty = pretty
+        self.indent = 0
+
+    def line(self, words: str, before: int = 0, after: int = 0, extra: int = 0) -> str:
+        """A new line that begins with these words. The indentation changes `before` and `after` it."""
+        self.indent += before
+        text = NEW_LINE + " " * (max(self.indent, 0) + extra) + words
+        self.indent = max(self.indent + after, 0)
         return text
-    return f"{text}::{type_}" if value is None or text.startswith("'") else f"'{text}'::{type_}"
+
+    def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
+        """A column or a whole row."""
+        if isinstance(node, ast.Field):
+            return quote_identifier(node.name or "")
+        if isinstance(node, ast.WholeRow):
+            return f"{quote_identifier(name_of(RelationKey(node.table)))}.*"
+        if node.column == "user" and isinstance(self.notes.bound(node), Call):
+            return "USER"
+        return "VALUE" if self._of_domain else quote_identifier(node.column)
+
+    def query(self, query: ast.Query) -> str:
+        """A sub-query, without its parentheses."""
+        unreachable("only views have sub-queries")
+
+    # --- the dispatcher -----------------------------------------------------------------------------------------------
+
+    def piece(self, node: ast.Expression) -> Piece:
+        """The expression without the cast that its context adds. Only a quoted constant shows the resulting type."""
+        pause_if_due()
+        match node:
+            case ast.ColumnReference() | ast.WholeRow():
+                return Piece(self.column(node))
+            case ast.StringLiteral() | ast.NullLiteral():
+                return Piece(self._untyped(node, 0))
+            case ast.BooleanLiteral(value):
+                return Piece(constant_text(value, BOOLEAN))
+            case ast.IntegerLiteral(value):
+                return Piece(constant_text(value, INTEGER if -MAX_INTEGER - 1 <= value <= MAX_INTEGER else BIGINT))
+            case ast.DecimalLiteral(text):
+                return Piece(constant_text(parse_text(text, NUMERIC), NUMERIC))
+            case ast.BytesLiteral(value):
+                return Piece(constant_text(value, BYTEA))
+            case ast.Unary(ast.UnaryOperator.NOT, operand):
+                return self._not(self.value(operand))
+            case ast.Unary(operator, operand):
+                return self._enclosed(f"{operator.value} {self._inner(self.value(operand))}", Shape.OPERATOR)
+            case ast.Binary(operator, left, right):
+                return self._operator(operator.value, left, right)
+            case ast.Parameter(number):
+                return Piece(f"${number}")
+            case ast.Chain():
+                return self._chain(node)
+            case ast.Previous():
+                return self._previous
+            case ast.Logical():
+                return self._logical(Shape[node.operator.value], map(self.value, _operands(node)))
+            case ast.IsNull(operand, negated):
+                return self._enclosed(f"{self._inner(self.piece(operand))} IS {'NOT ' * negated}NULL", Shape.TEST)
+            case ast.IsTruth(operand, truth, negated):
+                word = "UNKNOWN" if truth is None else str(truth).upper()
+                return self._enclosed(f"{self._inner(self.value(operand))} IS {'NOT ' * negated}{word}", Shape.TEST)
+            case ast.IsDistinct(left, right, negated):
+                sides = [self._inner(self.value(side, "=")) for side in (left, right)]
+                test = self._enclosed(" IS DISTINCT FROM ".join(sides), Shape.TEST)
+                return self._not(test) if negated else test
+            case ast.Between():
+                return self._between(node)
+            case ast.InList():
+                return self._in_list(node)
+            case ast.Like() | ast.SimilarTo():
+                return self._like(node)
+            case ast.Case():
+                return Piece(self._case(node))
+            case ast.Cast():
+                return self._cast(node)
+            case ast.FunctionCall():
+                return Piece(self.call(node))
+            case ast.RowValue(entries):
+                return Piece(f"ROW({self.listed(entries)})")
+            case ast.ArrayValue(elements):
+                return Piece(f"ARRAY[{self.listed(elements, '')}]")
+            case ast.ArrayComparison(operator, quantifier, left, array):
+                tested = self._inner(self.value(left, operator.value))
+                values = self.query(array.query) if isinstance(array, ast.ArrayQuery) else self._array_operand(array)
+                return self._enclosed(f"{tested} {operator.value} {quantifier.value} ({values})", Shape.WITH_ARRAY)
+            case ast.Subscript():
+                return Piece(self._subscript(node))
+            case ast.Field() if isinstance(self.notes.bound(node), ColumnValue | OuterValue):
+                return Piece(self.column(node))
+            case ast.Field(row, name):
+                return Piece(f"({self.piece(row).text}).{'*' if name is None else quote_identifier(name)}")
+            case ast.ScalarSubquery() | ast.Exists() | ast.InSubquery() | ast.QuantifiedComparison() | ast.ArrayQuery():
+                return self._subquery(node)
+        unreachable(f"a definition contains {type(node).__name__}")
+
+    def value(self, node: ast.Expression, symbol: str | None = None, use: int = 0) -> Piece:
+        """The expression with the cast that its context adds.
+
+        Args:
+            symbol: the operator that takes it; empty where all operands get one type, as in COALESCE.
+            use: see `Notes.casts`.
+        """
+        if isinstance(node, ast.StringLiteral | ast.NullLiteral):
+            return Piece(self._untyped(node, use))
+        piece, bound, casts = self.piece(node), self.notes.bound(node), self.notes.casts(node, use)
+        if bound is None or not casts or not _shows_cast(bound.type, casts[-1].type, symbol):
+            return piece
+        return self._cast_to(piece, type_text(casts[-1].type))
+
+    def listed(self, nodes: Iterable[ast.Expression], symbol: str | None = None) -> str:
+        """The values with commas between them."""
+        return ", ".join(self.value(node, symbol).text for node in nodes)
+
+    # --- parentheses --------------------------------------------------------------------------------------------------
+
+    def _enclosed(self, text: str, shape: Shape, symbol: str = "") -> Piece:
+        return Piece(text if self.pretty else f"({text})", shape, symbol)
+
+    def _inner(self, piece: Piece, *plain: Shape) -> str:
+        """An operand. In the pretty form, it gets parentheses unless it is an atom or has one of the `plain` shapes."""
+        return f"({piece.text})" if self.pretty and piece.shape not in (Shape.ATOM, *plain) else piece.text
+
+    def _cast_to(self, piece: Piece, type_name: str) -> Piece:
+        return Piece(f"{self._inner(piece) if self.pretty else f'({piece.text})'}::{type_name}")
+
+    def _logical(self, shape: Shape, operands: Iterable[Piece]) -> Piece:
+        plain = (Shape.OPERATOR, Shape.TEST, Shape.NOT, Shape.AND, shape)
+        return self._enclosed(f" {shape.name} ".join(self._inner(operand, *plain) for operand in operands), shape)
+
+    def _not(self, operand: Piece) -> Piece:
+        return self._enclosed(f"NOT {self._inner(operand, Shape.OPERATOR, Shape.TEST)}", Shape.NOT)
+
+    def _operator(self, symbol: str, left: ast.Expression, right: ast.Expression, use: int = 0) -> Piece:
+        if symbol in ("=", "<>") and isinstance(left, ast.RowValue) and isinstance(right, ast.RowValue):
+            pairs = [self._operator(symbol, *pair, use) for pair in zip(left.entries, right.entries, strict=False)]
+            if len(left.entries) == len(right.entries) > 1:
+                return self._logical(Shape.AND if symbol == "=" else Shape.OR, pairs)
+        sides = []
+        for is_right, side in enumerate((self.value(left, symbol, use), self.value(right, symbol))):
+            is_tighter = symbol in _ARITHMETIC and _ARITHMETIC.get(side.symbol, 0) >= _ARITHMETIC[symbol] + is_right
+            continues = self._in_chain and not is_right and side.symbol == symbol and symbol not in _COMPARISONS
+            sides.append(side.text if is_tighter or continues else self._inner(side))
+        return self._enclosed(f" {symbol} ".join(sides), Shape.OPERATOR, symbol)
+
+    def _chain(self, node: ast.Chain) -> Piece:
+        """Very many operators in a row. With parentheses around each, the text would be too deep to parse."""
+        before = self.pretty, self._in_chain, self._previous
+        self.pretty = self._in_chain = True
+        for part in node.parts:
+            self._previous = self.piece(part)
+        whole = self._previous
+        self.pretty, self._in_chain, self._previous = before
+        return self._enclosed(whole.text, Shape.OPERATOR)
+
+    # --- constants and casts ------------------------------------------------------------------------------------------
+
+    def _untyped(self, node: ast.StringLiteral | ast.NullLiteral, use: int) -> str:
+        """NULL or a quoted constant, with the type that its context gave it."""
+        casts = self.notes.casts(node, use)
+        type_ = casts[-1].type if casts else UNKNOWN
+        if isinstance(node, ast.NullLiteral):
+            return constant_text(None, type_)
+        if type_ is REGCLASS:
+            return _relation_text(node.value)
+        if casts and isinstance(casts[-1], Constant) and type_ not in TEXTS:
+            return constant_text(casts[-1].value, type_)
+        if type_.category is TIMESTAMP.category:  # such as 'today', which an older version read again at each use
+            return self._cast_to(Piece(constant_text(node.value, TEXT)), type_.name).text
+        return constant_text(node.value, type_)
+
+    def _cast(self, node: ast.Cast) -> Piece:
+        operand, name = node.operand, node.type
+        if isinstance(operand, ast.FunctionCall) and operand.position == node.position:
+            return Piece(f"{operand.name.upper()}({name.arguments[0]})")  # CURRENT_TIMESTAMP(3)
+        type_, written = resolve_type(name), self.type_name(name)
+        is_domain = name.schema is not None and domain_named(name) is not None
+        is_plain = not is_domain and type_ is type_.base and not has_rows(type_)
+        if isinstance(operand, ast.ArrayValue) and type_.element is not None:
+            array = self.piece(operand)
+            if operand.elements and is_plain:
+                return array
+            return self._cast_to(array, written) if operand.elements else Piece(f"{array.text}::{written}")
+        piece, bound = self.piece(operand), self.notes.bound(operand)
+        if (
+            isinstance(operand, ast.StringLiteral | ast.NullLiteral)
+            and not is_domain
+            and not piece.text.startswith("(")
+        ):
+            return piece if is_plain else Piece(f"{piece.text.removesuffix(f'::{type_text(type_.base)}')}::{written}")
+        if bound is not None and bound.type is type_.base and not is_domain:
+            if is_plain:
+                return piece
+            if isinstance(operand, ast.DecimalLiteral) and piece.text[0].isdigit():
+                return Piece(f"{piece.text}::{written}")
+        return self._cast_to(piece, written)
+
+    def type_name(self, name: ast.TypeName) -> str:
+        """A type that the text names."""
+        if name.schema is not None:
+            return visible_type(name.schema, name.name) + "[]" * name.is_array
+        type_ = resolve_type(name)
+        return quote_identifier(name.name) + "[]" * name.is_array if has_rows(type_) else type_text(type_)
+
+    # --- conditions ---------------------------------------------------------------------------------------------------
+
+    def _between(self, node: ast.Between) -> Piece:
+        symbols, both, either = (
+            (("<", ">"), Shape.OR, Shape.AND) if node.negated else ((">=", "<="), Shape.AND, Shape.OR)
+        )
+
+        def within(*bounds: ast.Expression) -> Piece:
+            tests = [self._operator(symbols[use], node.operand, bound, use) for use, bound in enumerate(bounds)]
+            return self._logical(both, tests)
+
+        test = within(node.low, node.high)
+        return self._logical(either, (test, within(node.high, node.low))) if node.symmetric else test
+
+    def _in_list(self, node: ast.InList) -> Piece:
+        """Two or more items without columns form an array. The others are compared one by one."""
+        symbol, quantifier, shape = ("<>", "ALL", Shape.AND) if node.negated else ("=", "ANY", Shape.OR)
+        fixed = [item for item in node.items if not _has_columns(item) and not isinstance(item, ast.RowValue)]
+        tests: list[Piece] = []
+        if len(fixed) > 1:
+            tested = self._inner(self.value(node.operand, symbol, node.items.index(fixed[0])))
+            tests.append(
+                self._enclosed(f"{tested} {symbol} {quantifier} ({self._items(node, fixed)})", Shape.WITH_ARRAY)
+            )
+        in_array = set(map(id, fixed)) if tests else set()
+        tests += [
+            self._operator(symbol, node.operand, item, use)
+            for use, item in enumerate(node.items)
+            if id(item) not in in_array
+        ]
+        return self._logical(shape, tests) if len(tests) > 1 else tests[0]
+
+    def _items(self, node: ast.InList, items: Sequence[ast.Expression]) -> str:
+        operand = self.notes.bound(node.operand)
+        if (
+            operand is not None
+            and operand.type is VARCHAR
+            and all(isinstance(each, ast.StringLiteral) for each in items)
+        ):
+            texts = (constant_text(item.value, VARCHAR) for item in items if isinstance(item, ast.StringLiteral))
+            return self._cast_to(Piece(f"ARRAY[{', '.join(texts)}]"), "text[]").text
+        return f"ARRAY[{self.listed(items, '')}]"
+
+    def _array_operand(self, array: ast.Expression) -> str:
+        """The array after ANY or ALL, with a cast only where its elements would show one."""
+        bound, casts = self.notes.bound(array), self.notes.casts(array)
+        if bound is not None and casts and bound.type.element and (wanted := casts[-1].type.element):
+            return (self.value if _shows_cast(bound.type.element, wanted, "=") else self.piece)(array).text
+        return self.piece(array).text
+
+    def _like(self, node: ast.Like | ast.SimilarTo) -> Piece:
+        if isinstance(node, ast.Like) and node.escape is None:
+            return self._operator(f"{'!' * node.negated}~~{'*' * node.case_insensitive}", node.operand, node.pattern)
+        word = "SIMILAR TO" if isinstance(node, ast.SimilarTo) else "ILIKE" if node.case_insensitive else "LIKE"
+        text = f"{self._inner(self.value(node.operand))} {'NOT ' * node.negated}{word} "
+        text += self._inner(self.value(node.pattern))
+        escape = "" if node.escape is None else f" ESCAPE {self._inner(self.value(node.escape))}"
+        return self._enclosed(text + escape, Shape.OPERATOR)
+
+    def _case(self, node: ast.Case) -> str:
+        text = self.line("CASE", after=_CASE_INDENT)
+        if node.operand is not None:
+            text += f" {self.piece(node.operand).text}"
+        for branch in node.branches:
+            text += f"{self.line('WHEN ')}{self.piece(branch.condition).text} THEN {self.value(branch.result, '').text}"
+        bound = self.notes.bound(node)
+        text += self.line("ELSE ")
+        if node.otherwise is None:
+            text += constant_text(None, UNKNOWN if bound is None else bound.type)
+        else:
+            text += self.value(node.otherwise, "").text
+        return text + self.line("END", before=-_CASE_INDENT)
+
+    def _subscript(self, node: ast.Subscript) -> str:
+        array = self.piece(node.array).text
+        text = array if isinstance(node.array, ast.ColumnReference | ast.Field) else f"({array})"
+        for part in node.parts:
+            low, high = ("" if bound is None else self.piece(bound).text for bound in (part.low, part.high))
+            text += f"[{low}:{high}]" if part.is_slice else f"[{low}]"
+        return text
+
+    def _subquery(
+        self, node: ast.ScalarSubquery | ast.Exists | ast.InSubquery | ast.QuantifiedComparison | ast.ArrayQuery
+    ) -> Piece:
+        if isinstance(node, ast.ScalarSubquery | ast.ArrayQuery):
+            return Piece(f"{'ARRAY' * isinstance(node, ast.ArrayQuery)}({self.query(node.query)})", Shape.TEST)
+        if isinstance(node, ast.Exists):
+            return Piece(f"(EXISTS ({self.query(node.query)}))", Shape.TEST)
+        left, words = (node.operand, "= ANY") if isinstance(node, ast.InSubquery) else (node.left, "")
+        if isinstance(node, ast.QuantifiedComparison):
+            words = f"{node.operator.value} {node.quantifier.value}"
+        is_row = isinstance(left, ast.RowValue) and len(left.entries) > 1
+        tested = self.piece(left).text.removeprefix("ROW") if is_row else self._inner(self.value(left, "="))
+        test = Piece(f"({tested} {'IN' if words == '= ANY' else words} ({self.query(node.query)}))", Shape.TEST)
+        return self._not(test) if isinstance(node, ast.InSubquery) and node.negated else test
+
+    # --- calls --------------------------------------------------------------------------------------------------------
+
+    def call(self, node: ast.FunctionCall) -> str:
+        """A call of a function or an aggregate."""
+        special = self._call_with_words(node)
+        if special is not None:
+            return special
+        arguments = [self._argument(node, ordinal) for ordinal in range(len(node.arguments))]
+        for ordinal, name in enumerate(node.names, len(arguments) - len(node.names)):
+            arguments[ordinal] = f"{quote_identifier(name)} => {arguments[ordinal]}"
+        name = node.name.upper() if node.name in _KEYWORD_CALLS else quote_identifier(node.name)
+        text = f"{name}({'DISTINCT ' * node.distinct}{'*' if node.star else ', '.join(arguments)}"
+        if node.order_by:
+            text += f"{') WITHIN GROUP (' if node.within_group else ' '}ORDER BY {self.order(node.order_by)}"
+        text += ")" if node.filter is None else f") FILTER (WHERE {self.piece(node.filter).text})"
+        if isinstance(node.over, ast.Identifier):
+            return f"{text} OVER {quote_identifier(node.over.name)}"
+        return text if node.over is None else f"{text} OVER {self.window(node.over)}"
+
+    def _argument(self, node: ast.FunctionCall, ordinal: int) -> str:
+        argument, bound = node.arguments[ordinal], self.notes.bound(node)
+        if argument is relation_argument(node) and isinstance(argument, ast.StringLiteral):
+            return _relation_text(argument.value)
+        if node.name in _KEYWORD_CALLS:
+            return self.value(argument, "=" if node.name == "nullif" else "").text
+        if isinstance(bound, Call) and bound.function.name == node.name and not node.names:
+            if ANY not in bound.function.parameters_for(len(node.arguments))[ordinal : ordinal + 1]:
+                is_converted = argument is relation_argument(node)
+                return (self.piece if is_converted else self.value)(argument).text
+            if isinstance(argument, ast.StringLiteral):
+                return string_literal(argument.value)
+        before = self.notes.bound(argument)
+        return (self.value if before is not None and before.type is VARCHAR else self.piece)(argument).text
+
+    def _call_with_words(self, node: ast.FunctionCall) -> str | None:
+        """A call that the standard writes with keywords, if it was written in that way."""
+        name, arguments = node.name, node.arguments
+        if name in _KEYWORD_VALUES:
+            return name.upper()
+        if name not in ("current_schema", "extract", "overlaps", "position", "timezone", *_TRIMS, *_WORDS_BEFORE):
+            return None
+        symbols = self._symbols_of(node)
+        if name == "current_schema":
+            return None if symbols[1:2] == ["("] else name.upper()
+        if name == "extract" and isinstance(arguments[0], ast.StringLiteral) and "FROM" in symbols:
+            field = arguments[0].value if arguments[0].value.isidentifier() else string_literal(arguments[0].value)
+            return f"EXTRACT({field} FROM {self.piece(arguments[1]).text})"
+        if name == "timezone" and symbols[0] == "AT":
+            return f"({self._inner(self.value(arguments[1]))} AT TIME ZONE {self._inner(self.value(arguments[0]))})"
+        if name == "overlaps" and symbols[1:2] == ["("] and self._text[: node.position - 1].rstrip().endswith(")"):
+            return f"(({self.listed(arguments[:2])}) OVERLAPS ({self.listed(arguments[2:])}))"
+        if name == "position" and "IN" in symbols:
+            return f"POSITION(({self.value(arguments[1]).text}) IN ({self.value(arguments[0]).text}))"
+        if name in _TRIMS and self._text[node.position - 1 : node.position + 3].lower() == "trim":
+            characters = "".join(f" {self.value(each).text}" for each in arguments[1:])
+            return f"TRIM({_TRIMS[name]}{characters} FROM {self.piece(arguments[0]).text})"
+        if name in _WORDS_BEFORE and not {"FROM", "FOR"}.isdisjoint(symbols):
+            parts = zip(_WORDS_BEFORE[name], arguments, strict=False)
+            return f"{name.upper()}({''.join(words + self.piece(argument).text for words, argument in parts)})"
+        return None
+
+    def _symbols_of(self, node: ast.FunctionCall) -> list[str]:
+        """The symbols of the call's first tokens and of those directly inside its parentheses."""
+        symbols: list[str] = []
+        depth = 0
+        for token in tokenize(self._text[node.position - 1 :]):
+            symbols += [token.symbol] * (depth <= 1)
+            depth += (token.symbol == "(") - (token.symbol == ")")
+            if depth <= 0 and len(symbols) > 1:
+                break
+        return symbols
+
+    def order(self, items: Iterable[ast.OrderItem], key: Callable[[ast.Expression], str] | None = None) -> str:
+        """The items of an ORDER BY. `key` prints an item's expression."""
+        texts = []
+        for item in items:
+            text = (key or self.sort_key)(item.expression) + " DESC" * item.descending
+            if item.nulls_first not in (None, item.descending):
+                text += " NULLS FIRST" if item.nulls_first else " NULLS LAST"
+            texts.append(text)
+        return ", ".join(texts)
+
+    def sort_key(self, node: ast.Expression) -> str:
+        """An expression of ORDER BY, GROUP BY or PARTITION BY. A constant has its type, so that it is no position."""
+        text, bound = self.piece(node).text, self.notes.bound(node)
+        if isinstance(node, ast.Literal):
+            type_ = TEXT if bound is None or bound.type is UNKNOWN else bound.type
+            return text if text.endswith(f"::{type_text(type_)}") else f"{text}::{type_text(type_)}"
+        if isinstance(node, ast.ColumnReference):
+            return text
+        is_call = isinstance(node, ast.FunctionCall) and node.name not in _KEYWORD_CALLS
+        return f"({text})" if self.pretty or is_call or (isinstance(node, ast.Cast) and text[0] == "(") else text
+
+    def window(self, window: ast.Window) -> str:
+        """A window in its parentheses."""
+        parts = [] if window.base is None else [quote_identifier(window.base.name)]
+        parts += [f"PARTITION BY {', '.join(map(self.sort_key, window.partition_by))}"] if window.partition_by else []
+        parts += [f"ORDER BY {self.order(window.order_by)}"] if window.order_by else []
+        if (frame := window.frame) is not None:
+            parts.append(f"{frame.mode.value} BETWEEN {self._edge(frame.start)} AND {self._edge(frame.end)}")
+            parts += [] if frame.exclusion is Exclusion.NOTHING else [f"EXCLUDE {frame.exclusion.value}"]
+        return f"({' '.join(parts)})"
+
+    def _edge(self, bound: FrameBound) -> str:
+        return bound.edge.value if bound.offset is None else f"{self.piece(bound.offset).text} {bound.edge.value}"
 
 
-def _is_enclosed(text: str) -> bool:
-    """Whether the first parenthesis is closed by the last one."""
-    depth = 0
-    for offset, character in enumerate(text):
-        depth += (character == "(") - (character == ")")
-        if depth == 0:
-            return character == ")" and offset == len(text) - 1
-    return False
+def _operands(node: ast.Logical) -> tuple[ast.Expression, ...]:
+    """The operands of AND or OR. PostgreSQL's parser reads `(a AND b) AND c` as three."""
+    first, *others = node.operands
+    is_same = isinstance(first, ast.Logical) and first.operator is node.operator
+    return (*_operands(first), *others) if is_same and isinstance(first, ast.Logical) else node.operands
+
+
+def _has_columns(node: ast.Expression) -> bool:
+    return any(isinstance(part, ast.ColumnReference) for part in ast.walk(node))
+
+
+def _shows_cast(source: SqlType, target: SqlType, symbol: str | None) -> bool:
+    """Whether PostgreSQL needs the implicit cast, too. For `symbol`, see `ExpressionPrinter.value`."""
+    if source is target or source is UNKNOWN or has_rows(source) or (symbol == "||" and source not in TEXTS):
+        return False
+    if symbol is None:  # Many functions have one form for all integers here.
+        return source not in INTEGERS or target not in INTEGERS
+    return not any(source in types and target in types and symbol in symbols for types, symbols in _MIXED)
+
+
+def _relation_text(text: str) -> str:
+    schema, name = read_name(text) or (None, "")
+    if schema is not None:
+        return f"{string_literal(visible_relation(relation_key(schema, name)))}::regclass"
+    if text == "-" or text.isdigit():
+        return f"{string_literal(text)}::regclass"
+    return f"({constant_text(text, TEXT)})::regclass"  # An older version stored it, and it is looked up at each use.
+
+
+def type_text(type_: SqlType) -> str:
+    """The name of a type, with its schema if that is not on the search path."""
+    single = type_.element or type_
+    schema = schema_of_enum(single)
+    return type_.name if schema is None else visible_type(schema, single.name) + "[]" * (single is not type_)
+
+
+def constant_text(value: Value, type_: SqlType) -> str:
+    """A constant, with its type unless the text alone has that type."""
+    text = "NULL" if value is None else format_text(value)
+    if value is not None:
+        is_decimal = isinstance(value, Decimal) and "." in text
+        if isinstance(value, bool) or ((type_ is INTEGER or is_decimal) and text[0].isdigit()):
+            return text
+        text = string_literal(text)
+    return text if type_ is UNKNOWN or has_rows(type_) else f"{text}::{type_text(type_)}"

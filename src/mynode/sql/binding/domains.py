@@ -9,6 +9,7 @@ from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
 from mynode.sql.binding.names import full_type_name
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import (
@@ -28,18 +29,23 @@ from mynode.values.types import BOOLEAN, Value
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
 
+def domain_scope(domain: UserType, ids: ColumnIds) -> Scope:
+    """The scope of a domain's conditions, which has only VALUE."""
+    return Scope((Source(domain.name, (ids.column("value", domain.type.base, nullable=True),)),))
+
+
 def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
     """The value with the domain's checks, which raise `NotNullViolationError` or `CheckViolationError` at run time."""
-    column = ids.column("value", domain.type.base, nullable=True)
-    scope = Scope((Source(domain.name, (column,)),))
-    conditions = [
-        substitute(
-            bind(scope, parse_stored_expression(check.condition), ids),
-            lambda node: value if isinstance(node, ColumnValue) else None,
-        )
-        for each in domain.lineage()
-        for check in each.checks
-    ]
+    scope = domain_scope(domain, ids)
+    with as_stored():
+        conditions = [
+            substitute(
+                bind(scope, parse_stored_expression(check.condition), ids),
+                lambda node: value if isinstance(node, ColumnValue) else None,
+            )
+            for each in domain.lineage()
+            for check in each.checks
+        ]
     return Call(_enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions))
 
 

@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from datetime import UTC
+from collections.abc import Sequence
 from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.definition_text import expression_text, key_text
 from mynode.sql.binding.implied_names import implied_name
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, substitute
+from mynode.sql.binding.session_context import as_stored
+from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.styles import usual_styles
-from mynode.values.time_zones import session_zone, use_session_zone
 from mynode.values.types import SqlType
 
 
@@ -31,7 +30,7 @@ class BoundIndex(Frozen):
 
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
-    with in_utc(), types_of(table):
+    with as_stored(in_utc=True), types_of(table):
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None
@@ -43,20 +42,21 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
         return BoundIndex(keys, bind_index_condition(parse_stored_expression(index.condition), table, columns))
 
 
-def shown_index(table: Table, index: Index) -> BoundIndex:
-    """The index for its definition, with the declared types of all columns.
+def shown_expression(table: Table, text: str, *, pretty: bool = False) -> str:
+    """An expression or the condition of an index, as PostgreSQL prints it."""
+    binder = _binder(table, ColumnIds().of_table(table, table.name), "index expressions")
+    with types_of(table):
+        return expression_text(text, binder.value, pretty=pretty, in_utc=True)
 
-    The binder normally treats a VARCHAR column as TEXT, but PostgreSQL's definitions contain a cast.
-    """
-    columns = ColumnIds().of_table(table, table.name)
-    declared = {column: ColumnValue(column) for column in columns}
 
-    def as_declared(node: Expression) -> Expression | None:
-        return declared[node.column] if isinstance(node, ColumnValue) else None
-
-    bound = bound_index(table, index, columns)
-    keys = tuple(substitute(key, as_declared) for key in bound.keys)
-    return BoundIndex(keys, bound.condition and substitute(bound.condition, as_declared))
+def shown_keys(table: Table, columns: Sequence[KeyColumn], *, pretty: bool) -> list[str]:
+    """The columns of an index, as PostgreSQL prints them."""
+    return [
+        quote_identifier(table.columns[column.ordinal].name)
+        if column.expression is None
+        else key_text(column.expression, shown_expression(table, column.expression, pretty=pretty))
+        for column in columns
+    ]
 
 
 def column_types(table: Table, index: Index) -> list[SqlType]:
@@ -95,15 +95,3 @@ def column_names(table: Table, index: Index) -> list[str]:
 
 def _binder(table: Table, columns: Sequence[PlanColumn], clause: str) -> Binder:
     return Binder(Scope((Source(table.name, tuple(columns)),)), ParameterTypes({}), ColumnIds(), clause)
-
-
-@contextmanager
-def in_utc() -> Iterator[None]:
-    """Bind stored expressions in this block, so that their constants do not depend on the session's time zone."""
-    zone = session_zone()
-    use_session_zone(UTC)
-    try:
-        with usual_styles():
-            yield
-    finally:
-        use_session_zone(zone)

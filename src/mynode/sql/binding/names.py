@@ -36,11 +36,12 @@ from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, TEMPORARY, USAGE
 from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, View, ViewUse
 from mynode.sql.binding.privileges import Need, Object
+from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.other_databases import hint_for_type, refuse_full_text
-from mynode.values.types import TYPE_NAMES, SqlType, array_of, is_stored, record_of, type_named
+from mynode.values.types import TYPE_NAMES, Category, SqlType, array_of, is_stored, record_of, type_named
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
@@ -57,7 +58,7 @@ class TableNames:
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
-        named: the tables and views in the text of the statement, without those in the queries of views. Their keys are
+        named: the relations in the text of the statement, without those in the queries of views. Their keys are
             as in `ViewUse.written`.
         notices: notices for the client, sent when the statement is done.
         needs: the privileges that the statement needs, each once: the keys contain the objects' `id()`.
@@ -71,7 +72,7 @@ class TableNames:
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
-        self.named: dict[str, Table | View] = {}
+        self.named: dict[str, Table | View | Sequence] = {}
         self.notices: list[Notice] = []
         self.needs: dict[tuple[int, str, int | None], Need] = {}
         self._reader: int | None = None
@@ -165,6 +166,10 @@ class TableNames:
         """The sequence with this name, or None."""
         return self.catalog.sequences.get(self.key(name, self.catalog.has_relation))
 
+    def note_named(self, name: ast.TableName, sequence: Sequence) -> None:
+        """Note that a query reads a sequence like a table."""
+        self.named[_written(name)] = sequence
+
     def index(self, name: ast.TableName) -> tuple[Table, Index] | None:
         """The index with this name, and its table. Primary keys are not included."""
         return self.catalog.index(self.key(name, self.catalog.has_relation))
@@ -196,11 +201,7 @@ class TableNames:
 
     def cascade(self, dropped: abc.Sequence[str]) -> None:
         """Add the notice that CASCADE drops other objects, too. Each is a kind and a name: `view v`."""
-        if len(dropped) == 1:
-            self.notices.append(Notice(f"drop cascades to {dropped[0]}"))
-        elif dropped:
-            detail = "\n".join(f"drop cascades to {each}" for each in dropped)
-            self.notices.append(Notice(f"drop cascades to {len(dropped)} other objects", detail=detail))
+        self.notices += cascade_notices(dropped)
 
     def view(self, name: ast.TableName) -> View | None:
         """The view with this name, or None. Raises `FeatureNotSupportedError` for a system table."""
@@ -223,6 +224,31 @@ def shown(key: RelationKey, path: SearchPath | None = None) -> str:
     """A relation's name in SQL, qualified unless its schema is on `path` (by default the session's search path)."""
     schema, name = schema_of(key), quoted(name_of(key))
     return name if schema in (search_path() if path is None else path) else f"{quoted(schema)}.{name}"
+
+
+def cascade_notices(dropped: abc.Sequence[str]) -> list[Notice]:
+    """The notice that CASCADE drops these objects, if there are any."""
+    lines = [f"drop cascades to {each}" for each in dropped]
+    if len(lines) > 1:
+        return [Notice(f"drop cascades to {len(lines)} other objects", detail="\n".join(lines))]
+    return list(map(Notice, lines))
+
+
+def visible_relation(key: RelationKey, *, is_hidden: bool = False) -> str:
+    """A relation's name in a definition: with its schema, unless the search path finds it and it is not hidden."""
+    catalog, schema, name = current_catalog(), schema_of(key), name_of(key)
+    path = (*search_path(), "pg_catalog")
+    found = next((each for each in path if each == schema or catalog.has_relation(relation_key(each, name))), None)
+    return _with_schema(schema, name, is_needed=is_hidden or found != schema)
+
+
+def visible_type(schema: str, name: str) -> str:
+    """A type's name in a definition: with its schema, unless the search path finds it."""
+    return _with_schema(schema, name, is_needed=schema_of_type(ast.TypeName(name, (), 0)) != schema)
+
+
+def _with_schema(schema: str, name: str, *, is_needed: bool) -> str:
+    return f"{quote_identifier(schema)}.{quote_identifier(name)}" if is_needed else quote_identifier(name)
 
 
 def use_of(uses: Mapping[str, ViewUse], name: ast.TableName) -> ViewUse | None:
@@ -290,13 +316,35 @@ def use_types(catalog: Catalog) -> None:
     _TYPES.set(catalog)
 
 
+def current_catalog() -> Catalog:
+    """The catalog of the statement that is being planned or run."""
+    return _TYPES.get(None) or Catalog(0, {})
+
+
 def full_type_name(oid: int, name: str) -> str:
     """The name of an enumerated type or domain with its schema, as SQL writes it."""
-    catalog = _TYPES.get(None)
-    for schema in () if catalog is None else catalog.schemas.values():
-        if any(type_.oid == oid for type_ in schema.types):
-            return f"{quoted(schema.name)}.{quoted(name)}"
-    return quoted(name)
+    schema = _schema_with(oid)
+    return quoted(name) if schema is None else f"{quoted(schema)}.{quoted(name)}"
+
+
+def schema_of_enum(type_: SqlType) -> str | None:
+    """The schema of an enumerated type; None for other types."""
+    return _schema_with(type_.oid) if type_.category is Category.ENUM else None
+
+
+def _schema_with(oid: int) -> str | None:
+    schemas = current_catalog().schemas.values()
+    return next((schema.name for schema in schemas if any(type_.oid == oid for type_ in schema.types)), None)
+
+
+def schema_of_type(name: ast.TypeName) -> str | None:
+    """The schema of the enumerated type, domain or table that the name refers to; None for other names."""
+    found = user_type_with_schema(name)
+    if found is not None:
+        return found[0].name
+    is_built_in = name.schema is None and type_named(name.name.upper(), name.arguments) is not None
+    table = None if is_built_in else _table_named(name)
+    return None if table is None else table.schema
 
 
 @contextmanager
@@ -335,11 +383,15 @@ def domain_named(name: ast.TypeName) -> UserType | None:
 
 def _row_type(name: ast.TypeName) -> SqlType | None:
     """The type of the rows of the table with this name, as in `NULL::city`."""
-    catalog = _TYPES.get(None)
-    for schema in search_path() if name.schema is None else (real_schema(name.schema),):
-        if catalog is not None and (table := catalog.tables.get(relation_key(schema, name.name))) and table.columns:
-            return record_of(tuple((column.name, column.type.base) for column in table.columns))
-    return None
+    table = _table_named(name)
+    return None if table is None else record_of(tuple((column.name, column.type.base) for column in table.columns))
+
+
+def _table_named(name: ast.TypeName) -> Table | None:
+    tables, schemas = current_catalog().tables, search_path() if name.schema is None else (real_schema(name.schema),)
+    return next(
+        (table for each in schemas if (table := tables.get(relation_key(each, name.name))) and table.columns), None
+    )
 
 
 def resolve_type(name: ast.TypeName) -> SqlType:

@@ -64,6 +64,7 @@ class Source(Frozen):
         optional: an outer join can return rows without it, whose columns are all NULL.
         marker: a hidden column that is NULL only in the rows that an outer join returns without this source.
         is_value: it is a function with one column, so its name means this column rather than a row.
+        row: in a view, the table's columns as they are now, for a whole row. `columns` are those that the view knows.
     """
 
     name: str
@@ -75,6 +76,7 @@ class Source(Frozen):
     optional: bool = False
     is_value: bool = False
     marker: PlanColumn | None = None
+    row: tuple[PlanColumn, ...] = ()
 
     @property
     def all_columns(self) -> tuple[PlanColumn, ...]:
@@ -112,12 +114,14 @@ class Scope(Frozen):
         def nullable(columns: tuple[PlanColumn, ...]) -> tuple[PlanColumn, ...]:
             return tuple(replace(column, nullable=True) for column in columns)
 
-        sources = tuple(replace(source, columns=nullable(source.columns)) for source in self.sources)
+        sources = tuple(replace(each, columns=nullable(each.columns), row=nullable(each.row)) for each in self.sources)
         return Scope(sources, self.visible and nullable(self.visible))
 
     def all_columns(self) -> set[PlanColumn]:
         """All columns, including those that `*` leaves out."""
-        return {column for source in self.sources for column in source.all_columns}.union(self.visible or ())
+        return {column for source in self.sources for column in (*source.all_columns, *source.row)}.union(
+            self.visible or ()
+        )
 
     def has(self, name: str) -> bool:
         """Whether there is a column with this name that can be used without its source."""

@@ -16,9 +16,9 @@ from mynode.relation.schema import Column, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder, check_condition
 from mynode.sql.binding.domains import checked_value
-from mynode.sql.binding.index_expressions import in_utc
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn
@@ -42,7 +42,7 @@ def default_of(column: Column, ids: ColumnIds) -> Expression:
     default = column.default or (column.domain.default if column.domain else None)
     if default is None:
         return Constant(None, column.type.base)
-    with _without_positions():
+    with _stored_text():
         return bind_default(parse_stored_expression(default), column.type, column.name, ids)
 
 
@@ -66,11 +66,11 @@ def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
     columns = ids.of_table(table, table.name)
     generated: list[tuple[int, Expression]] = []
     checks: list[plan.CheckRule] = []
-    with _without_positions():
+    with _stored_text():
         for ordinal, column in enumerate(table.columns):
             if column.generated is not None:
                 node = parse_stored_expression(column.generated)
-                with in_utc():
+                with as_stored(in_utc=True):
                     generated.append((ordinal, bind_generated(node, column, table, columns, ids)))
         checks += domain_rules(table, columns, ids)
         for check in sorted(table.checks, key=lambda check: check.name):
@@ -88,9 +88,10 @@ def domain_rules(table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) ->
 
 
 @contextmanager
-def _without_positions() -> Iterator[None]:
+def _stored_text() -> Iterator[None]:
     try:
-        yield
+        with as_stored():
+            yield
     except SqlError as error:
         error.position = None
         raise

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias, assert_never
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql import plan
 from mynode.sql.binding.arrays import gathered
+from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending
@@ -72,9 +73,12 @@ class SubqueryResults:
         pending, self._pending = self._pending, []
         return pending
 
-    def reused(self, key: Hashable, create: Callable[[], Expression]) -> Expression:
-        """The value stored for this key, or a new one from `create`. Volatile sub-queries are never reused."""
+    def reused(self, node: SubqueryNode, in_aggregate: bool, create: Callable[[], Expression]) -> Expression:
+        """The value of an equal sub-query, or a new one from `create`. Volatile sub-queries are never reused."""
+        key = (node, in_aggregate)
         found = self._known.get(key)
+        if found is not None and (notes := current_notes()) is not None:
+            notes.add_twin(node, next(known[0] for known in self._known if isinstance(known, tuple) and known == key))
         if found is None:
             found = create()
             if not any(is_volatile_plan(each.subquery) for each in self._pending):

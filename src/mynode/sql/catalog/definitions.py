@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from mynode.base.invariant import unreachable
-from mynode.relation.names import DEFAULT_SEARCH_PATH
+from mynode.relation.names import qualified
 from mynode.relation.schema import (
     Check,
     Column,
@@ -15,20 +15,22 @@ from mynode.relation.schema import (
     PrimaryKey,
     ReferentialAction,
     Table,
+    UserType,
 )
-from mynode.sql.binding.definition_text import definition_text, key_text, pretty_text
-from mynode.sql.binding.index_expressions import bind_index_expression, column_types, in_utc, shown_index
-from mynode.sql.binding.names import shown
-from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.binder import Binder, check_condition
+from mynode.sql.binding.definition_text import expression_text
+from mynode.sql.binding.dependencies import Name
+from mynode.sql.binding.domains import domain_scope
+from mynode.sql.binding.index_expressions import column_types, shown_expression, shown_keys
+from mynode.sql.binding.names import full_type_name, shown
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
-from mynode.sql.functions.catalog import for_showing
 from mynode.sql.functions.formatting import quote_literal
-from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.sql.syntax.tokens import tokenize
-from mynode.values.types import TEXTS
+from mynode.values.types import TEXTS, SqlType
 
 
 def pattern_classes(table: Table, index: Index | PrimaryKey) -> list[str | None]:
@@ -52,28 +54,19 @@ def index_columns(table: Table, index: Index | PrimaryKey, *, pretty: bool = Fal
 
 
 def _keys(table: Table, index: Index | PrimaryKey, *, pretty: bool) -> list[str]:
-    if isinstance(index, PrimaryKey):
-        return [quoted(table.columns[ordinal].name) for ordinal in index.columns]
-    keys = shown_index(table, index).keys
-    return [quoted(key.column.name) if isinstance(key, ColumnValue) else key_text(key, pretty=pretty) for key in keys]
+    return shown_keys(table, key_columns(index), pretty=pretty)
 
 
-def index_expressions(table: Table, index: Index | PrimaryKey) -> str | None:
-    """The expressions among the columns of an index, for `pg_index`; None if there are none."""
-    if isinstance(index, PrimaryKey) or all(column.expression is None for column in index.columns):
-        return None
-    keys = shown_index(table, index).keys
-    return ", ".join(definition_text(key) for key in keys if not isinstance(key, ColumnValue))
+def index_expressions(index: Index | PrimaryKey) -> str | None:
+    """The stored expressions among the columns of an index, for `pg_index`; None if there are none."""
+    return ", ".join(column.expression for column in key_columns(index) if column.expression is not None) or None
 
 
 def index_condition(table: Table, index: Index | PrimaryKey, *, pretty: bool = False) -> str | None:
     """The condition of a partial index; None for other indexes."""
     if isinstance(index, PrimaryKey) or index.condition is None:
         return None
-    condition = shown_index(table, index).condition
-    if condition is None:
-        return None
-    return pretty_text(condition) if pretty else definition_text(condition)
+    return shown_expression(table, index.condition, pretty=pretty)
 
 
 def index_definition(relation: Relation, column: int = 0, *, pretty: bool = False) -> str:
@@ -94,10 +87,45 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     return text if condition is None else f"{text} WHERE {condition}"
 
 
-def check_definition(check: Check, *, pretty: bool) -> str:
+def check_condition_text(check: Check, of: Table | UserType, *, pretty: bool = False) -> str:
+    """The condition of a CHECK of a table or domain."""
+    if isinstance(of, Table):
+        return stored_text(check.condition, of, pretty=pretty)
+    ids = ColumnIds()
+    return expression_text(
+        check.condition, lambda node: check_condition(domain_scope(of, ids), node, ids), pretty=pretty, of_domain=True
+    )
+
+
+def check_definition(check: Check, of: Table | UserType, *, pretty: bool) -> str:
     """The same as `constraint_definition`, for a CHECK of a table or domain."""
-    condition = _without_parentheses(for_showing(check.condition))
-    return f"CHECK ({condition})" if pretty else f"CHECK (({condition}))"
+    return f"CHECK ({check_condition_text(check, of, pretty=pretty)})"
+
+
+def stored_text(text: str, table: Table | None, *, pretty: bool = False) -> str:
+    """What `pg_get_expr` returns for a stored expression, or for several with commas between them."""
+    ids = ColumnIds()
+    sources = (
+        ()
+        if table is None
+        else (Source(table.name, ids.of_table(table, table.name), qualified=qualified(table.schema, table.name)),)
+    )
+    binder = Binder(Scope(sources), ParameterTypes({}), ids, "stored expressions")
+    in_utc = table is not None and any(text == each for each in _always_in_utc(table))
+    printed = expression_text(
+        f"ROW({text})", lambda row: list(map(binder.bind, _entries(row))), pretty=pretty, in_utc=in_utc
+    )
+    return printed.removeprefix("ROW(").removesuffix(")")
+
+
+def _entries(row: ast.Expression) -> tuple[ast.Expression, ...]:
+    return row.entries if isinstance(row, ast.RowValue) else (row,)
+
+
+def _always_in_utc(table: Table) -> Iterator[str | None]:
+    yield from (column.generated for column in table.columns)
+    for index in table.indexes:
+        yield from (index.condition, index_expressions(index))
 
 
 def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
@@ -109,7 +137,7 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
         case Index() as index:
             return f"UNIQUE ({_names(table, (column.ordinal for column in index.columns))}){_modes(index)}"
         case Check() as check:
-            return check_definition(check, pretty=pretty)
+            return check_definition(check, table, pretty=pretty)
         case ForeignKey() as foreign:
             columns = _names(table, foreign.columns)
             referenced = ", ".join(map(quoted, foreign.referenced))
@@ -125,35 +153,24 @@ def _modes(constraint: ForeignKey | Index) -> str:
     return (" DEFERRABLE" if constraint.deferrable else "") + (" INITIALLY DEFERRED" if constraint.deferred else "")
 
 
-def default_of(table: Table, column: Column) -> str | None:
-    """The default as SQL text, or the expression of a generated column.
+def default_of(column: Column) -> str | None:
+    """The default or the expression of a generated column, as `stored_text` needs it.
 
     If the column takes numbers from a sequence, this is `nextval(…)`.
     """
-    if column.generated is not None:
-        row = ColumnIds().of_table(table, table.name)
-        with in_utc():
-            return definition_text(bind_index_expression(parse_stored_expression(column.generated), table, row))
-    if column.identity is not Identity.SERIAL or column.sequence is None:
-        return column.default
-    return f"nextval({quote_literal(shown(column.sequence.key, DEFAULT_SEARCH_PATH))}::regclass)"
+    if column.identity is Identity.SERIAL and column.sequence is not None:
+        return f"nextval({quote_literal(str(Name.of(column.sequence.key)))}::regclass)"
+    text = column.generated or column.default
+    return text and with_type(text, column.type)
 
 
-def _without_parentheses(expression: str) -> str:
-    """Removes parentheses around the whole expression: `((x > 5))` becomes `x > 5`, but `(a) = (b)` stays."""
-    *tokens, end = tokenize(expression)
-    opened: list[int] = []
-    closed_by: dict[int, int] = {}
-    for ordinal, token in enumerate(tokens):
-        if token.symbol == "(":
-            opened.append(ordinal)
-        elif token.symbol == ")":
-            closed_by[opened.pop()] = ordinal
-    pairs = 0
-    while closed_by.get(pairs) == len(tokens) - 1 - pairs:
-        pairs += 1
-    stop = tokens[-pairs].position if pairs else end.position
-    return expression[tokens[pairs].position - 1 : stop - 1].rstrip()
+def with_type(default: str, type_: SqlType) -> str:
+    """A stored default, with the type of its column if it has none by itself, like `'tin'`."""
+    if not isinstance(parse_stored_expression(default), ast.StringLiteral | ast.NullLiteral):
+        return default
+    single = type_.element or type_
+    name = full_type_name(single.oid, single.name) + "[]" * (single is not type_) if single.labels else type_.base.name
+    return f"{default}::{name}"
 
 
 def columns_in(condition: str, table: Table) -> tuple[int, ...]:
@@ -161,6 +178,12 @@ def columns_in(condition: str, table: Table) -> tuple[int, ...]:
     tree = parse_stored_expression(condition)
     named = {node.column for node in ast.walk(tree) if isinstance(node, ast.ColumnReference)}
     return tuple(ordinal for ordinal, column in enumerate(table.columns) if column.name in named)
+
+
+def columns_of(table: Table, index: Index) -> set[int]:
+    """The ordinals of all columns that the index uses, including in its expressions and its condition."""
+    used = {column.ordinal for column in index.columns if column.expression is None}
+    return used.union(index.included, *(columns_in(text, table) for text in index.expressions))
 
 
 def _names(table: Table, ordinals: Iterable[int]) -> str:

@@ -11,14 +11,19 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.sql.catalog.asked_privileges import has_any_privilege
-from mynode.sql.catalog.definitions import check_definition, constraint_definition, index_definition
+from mynode.sql.catalog.definitions import (
+    check_condition_text,
+    check_definition,
+    constraint_definition,
+    index_definition,
+    stored_text,
+)
 from mynode.sql.catalog.objects import CatalogObjects, Relation
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import system_rows_with
 from mynode.sql.catalog.types import format_type
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
-from mynode.sql.functions.catalog import for_showing
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
 from mynode.values.types import REGCLASS, REGNAMESPACE, REGROLE, REGTYPE, SqlType
@@ -85,19 +90,28 @@ class CatalogFacts:
         if constraint is not None:
             return constraint_definition(constraint, pretty=pretty)
         found = domain_checks(self._objects).get(oid)
-        return None if found is None else check_definition(found[2], pretty=pretty)
+        return None if found is None else check_definition(found[2], found[1], pretty=pretty)
 
     def index_definition(self, oid: int, column: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(oid)
         if relation is None or relation.index is None or not isinstance(relation.of, Table):
             return None
-        return for_showing(index_definition(relation, column, pretty=pretty))
+        return index_definition(relation, column, pretty=pretty)
 
-    def view_definition(self, oid: int) -> str | None:
+    def expression(self, text: str, table: int, *, pretty: bool) -> str | None:
+        relation = self._objects.relations.get(table)
+        if relation is not None:
+            return stored_text(text, relation.of if isinstance(relation.of, Table) else None, pretty=pretty)
+        for _, domain, check in domain_checks(self._objects).values() if not table else ():
+            if check.condition == text:
+                return check_condition_text(check, domain, pretty=pretty)
+        return None if table else stored_text(text, None, pretty=pretty)
+
+    def view_definition(self, oid: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(oid)
         if relation is None or not isinstance(relation.of, View):
             return None
-        return f" {view_definition(relation.of, self._objects.catalog)};"
+        return view_definition(relation.of, self._objects.catalog, pretty=pretty)
 
     def function(self, oid: int) -> tuple[str, str] | None:
         found = system_rows_with("pg_catalog.pg_proc", 0, oid, self._objects)

@@ -7,16 +7,15 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import DEFAULT_SEARCH_PATH, RelationKey, is_temporary, name_of, relation_key, schema_of
+from mynode.relation.names import RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.schema import ForeignKey, Identity, Table
-from mynode.sql.catalog.definitions import columns_in, default_of
+from mynode.sql.catalog.definitions import columns_in, default_of, stored_text
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.catalog.view_definition import view_definition
-from mynode.sql.functions.catalog import for_showing
 from mynode.values.types import DATE, FLOAT, INTEGERS, NUMERIC, REAL, TEXTS, Category, Row, SqlType, Value
 
 
@@ -56,7 +55,7 @@ def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _view_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted(catalog.views):
-        yield (*_of(catalog, name), view_definition(catalog.views[name], catalog, DEFAULT_SEARCH_PATH), "NONE", "NO")
+        yield (*_of(catalog, name), view_definition(catalog.views[name], catalog), "NONE", "NO")
 
 
 def _column_rows(catalog: Catalog) -> Iterator[Row]:
@@ -68,8 +67,8 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
                 yield (*_of(catalog, name), *described, "NO", None, "NEVER", None, "NO", str(ordinal), "NO", None)
             continue
         for ordinal, column in enumerate(catalog.tables[name].columns, 1):
-            identity, value = _IDENTITY.get(column.identity), default_of(catalog.tables[name], column)
-            value = value and for_showing(value, DEFAULT_SEARCH_PATH)
+            identity, value = _IDENTITY.get(column.identity), default_of(column)
+            value = value and stored_text(value, catalog.tables[name])
             default, generation = (value, None) if column.generated is None else (None, value)
             yield (
                 *(
@@ -233,7 +232,7 @@ def _referenced_key(catalog: Catalog, foreign: ForeignKey) -> _Constraint | None
 def _check_rows(catalog: Catalog) -> Iterator[Row]:
     for constraint in _constraints(catalog):
         if constraint.condition is not None:
-            yield (*_of(catalog, constraint.key), constraint.condition)
+            yield (*_of(catalog, constraint.key), f"({stored_text(constraint.condition, constraint.table)})")
 
 
 # --- the list of tables ----------------------------------------------------------------------------------------------

@@ -109,11 +109,12 @@ class CatalogObjects:
             if has_default(column)
         }
 
-    def kept(self, key: Hashable, make: Callable[[], T]) -> T:
-        """The result of `make`, which is called only once for each key."""
-        if key not in self._kept:
-            self._kept[key] = make()
-        found: T = self._kept[key]
+    def kept(self, key: Hashable, make: Callable[[], T], valid_for: Hashable = None) -> T:
+        """The result of `make`, which is called only once for each key, and again if `valid_for` changes."""
+        known = self._kept.get(key)
+        if known is None or known[0] != valid_for:
+            known = self._kept[key] = valid_for, make()
+        found: T = known[1]
         return found
 
     def role_name(self, oid: int) -> str:
@@ -133,6 +134,10 @@ class CatalogObjects:
     def oid_of(self, key: RelationKey) -> int:
         """The oid of an existing table, view or index."""
         return self._by_name[schema_of(key), name_of(key)].oid
+
+    def rule_oid(self, view: View) -> int:
+        """The oid of the rule that holds a view's query in PostgreSQL."""
+        return self._checksums["rule", view.key]
 
     def _found_relations(self) -> Iterator[Relation]:
         for table in self.catalog.tables.values():
@@ -156,7 +161,7 @@ class CatalogObjects:
             if table.primary_key is not None:
                 key = table.primary_key
                 yield Constraint(
-                    self._constraint_oid(table, key.name),
+                    self.constraint_oid(table, key.name),
                     "p",
                     table,
                     self.oid_of(relation_key(table.schema, key.name)),
@@ -164,15 +169,16 @@ class CatalogObjects:
                 )
             for index in table.indexes:
                 if index.is_constraint:
-                    oid = self._constraint_oid(table, index.name)
+                    oid = self.constraint_oid(table, index.name)
                     yield Constraint(oid, "u", table, FIRST_ID + index.id, index)
             for foreign in table.foreign_keys:
                 unique = self._unique_index(foreign)
-                yield Constraint(self._constraint_oid(table, foreign.name), "f", table, unique, foreign)
+                yield Constraint(self.constraint_oid(table, foreign.name), "f", table, unique, foreign)
             for check in table.checks:
-                yield Constraint(self._constraint_oid(table, check.name), "c", table, 0, check)
+                yield Constraint(self.constraint_oid(table, check.name), "c", table, 0, check)
 
-    def _constraint_oid(self, table: Table, name: str) -> int:
+    def constraint_oid(self, table: Table, name: str) -> int:
+        """The oid of a table's constraint."""
         return self._checksums["constraint", table.key, name]
 
     def _unique_index(self, foreign: ForeignKey) -> int:
@@ -214,6 +220,7 @@ def _without_ids(catalog: Catalog) -> Iterator[tuple[str, ...]]:
     """For each object without an id, the texts for its checksum."""
     for view in catalog.views.values():
         yield "view", view.key
+        yield "rule", view.key
     for table in catalog.tables.values():
         pause_if_due()
         if table.primary_key is not None:

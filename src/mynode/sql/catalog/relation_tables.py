@@ -8,7 +8,7 @@ from functools import cache
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
-from mynode.relation.names import DEFAULT_SEARCH_PATH, is_temporary
+from mynode.relation.names import is_temporary
 from mynode.relation.schema import (
     Check,
     Column,
@@ -27,7 +27,6 @@ from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.definitions import (
     columns_in,
     default_of,
-    index_condition,
     index_definition,
     index_expressions,
     pattern_classes,
@@ -37,16 +36,15 @@ from mynode.sql.catalog.fixed_tables import BTREE, HEAP, operator_class
 from mynode.sql.catalog.objects import CatalogObjects, Relation, has_default, key_columns
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import COLLATIONS, facts_of
-from mynode.sql.catalog.user_types import domain_checks, user_types
+from mynode.sql.catalog.user_types import domain_checks
 from mynode.sql.catalog.view_definition import view_definition
-from mynode.sql.functions.catalog import OWNER, for_showing
+from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.sequences import SEQUENCE_STATE
 from mynode.values.arrays import Vector
 from mynode.values.types import ObjectId, Row
 
 CLASS_OID: Final = 1_259
-_TYPE_OID: Final = 1_247
-_DEFAULT_OID: Final = 2_604
+TYPE_OID: Final = 1_247
 NAMESPACE_OID: Final = 2_615
 CONSTRAINT_OID: Final = 2_606
 _ACTIONS: Final = {
@@ -123,7 +121,7 @@ def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
 
 def _defaults(objects: CatalogObjects) -> Iterator[Row]:
     for oid, (table, ordinal) in objects.defaults.items():
-        yield oid, objects.oid_of(table.key), ordinal + 1, default_of(table, table.columns[ordinal])
+        yield oid, objects.oid_of(table.key), ordinal + 1, default_of(table.columns[ordinal])
 
 
 def _views(objects: CatalogObjects) -> Iterator[Row]:
@@ -132,7 +130,7 @@ def _views(objects: CatalogObjects) -> Iterator[Row]:
             view.schema,
             view.name,
             objects.role_name(view.owner),
-            view_definition(view, objects.catalog, DEFAULT_SEARCH_PATH),
+            view_definition(view, objects.catalog),
         )
 
 
@@ -170,13 +168,13 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             Vector(facts_of(type_).collation for type_ in types),
             Vector(map(operator_class, types, pattern_classes(table, index))),
             Vector(column.descending + 2 * column.nulls_first for column in columns),
-            *(index_expressions(table, index), index_condition(table, index)),
+            *(index_expressions(index), index.condition if isinstance(index, Index) else None),
         )
 
 
 def _index_texts(objects: CatalogObjects) -> Iterator[Row]:
     for relation, table, index in sorted(_of_indexes(objects), key=lambda found: (found[1].key, found[2].name)):
-        yield table.schema, table.name, index.name, for_showing(index_definition(relation), DEFAULT_SEARCH_PATH)
+        yield table.schema, table.name, index.name, index_definition(relation)
 
 
 def _constraints(objects: CatalogObjects) -> Iterator[Row]:
@@ -186,7 +184,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         yield (
             *(constraint.oid, of.name, objects.schemas[table.schema], constraint.kind, True, objects.oid_of(table.key)),
             *(constraint.index, *_referenced(of, objects), True, constraint.kind != "c"),
-            tuple(ordinal + 1 for ordinal in _constrained(of, table)),
+            tuple(ordinal + 1 for ordinal in constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
             *((of.deferrable, of.deferred) if isinstance(of, ForeignKey | Index) else (False, False)),
             0,
@@ -198,7 +196,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         )
 
 
-def _constrained(of: PrimaryKey | Index | ForeignKey | Check, table: Table) -> tuple[int, ...]:
+def constrained(of: PrimaryKey | Index | ForeignKey | Check, table: Table) -> tuple[int, ...]:
     """The ordinals of the constraint's columns."""
     if isinstance(of, Check):
         return columns_in(of.condition, table)
@@ -230,7 +228,7 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
             if column.comment is not None:
                 yield relation.oid, CLASS_OID, number, column.comment
     for name, schema in objects.catalog.schemas.items():
-        yield from ((type_.oid, _TYPE_OID, 0, type_.comment) for type_ in schema.types if type_.comment is not None)
+        yield from ((type_.oid, TYPE_OID, 0, type_.comment) for type_ in schema.types if type_.comment is not None)
         if schema.comment is not None:
             yield objects.schemas[name], NAMESPACE_OID, 0, schema.comment
     for constraint in objects.constraints.values():
@@ -263,27 +261,6 @@ def _sequence_texts(objects: CatalogObjects) -> Iterator[Row]:
         yield sequence.schema, sequence.name, owner, ObjectId(sequence.type.oid, str(sequence.type)), *numbers
 
 
-def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
-    """A sequence depends on the column that owns it. A default depends on its column, and on its sequence.
-
-    A domain depends on its type, so that pg_dump writes the type first.
-    """
-    for _, type_ in user_types(objects.catalog):
-        if type_.is_domain:
-            yield _TYPE_OID, type_.oid, _TYPE_OID, (type_.base or type_.type.element or type_.type).oid, 0, "n"
-    for oid, (of, ordinal) in objects.defaults.items():
-        yield _DEFAULT_OID, oid, CLASS_OID, objects.oid_of(of.key), ordinal + 1, "a"
-        sequence = of.columns[ordinal].sequence
-        if sequence is not None and sequence.key in objects.catalog.sequences:
-            yield _DEFAULT_OID, oid, CLASS_OID, objects.oid_of(sequence.key), 0, "n"
-    for sequence in objects.catalog.sequences.values():
-        table = objects.catalog.tables.get(sequence.belongs_to[0]) if sequence.belongs_to else None
-        for number, column in enumerate(() if table is None else table.columns, 1):
-            if table is not None and sequence.belongs_to == (table.key, column.slot):
-                kind = "a" if column.identity in (None, Identity.SERIAL) else "i"
-                yield CLASS_OID, objects.oid_of(sequence.key), CLASS_OID, objects.oid_of(table.key), number, kind
-
-
 RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_class": Filling(
         "oid relname relnamespace relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts "
@@ -312,7 +289,6 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
         "seqrelid seqtypid seqstart seqincrement seqmax seqmin seqcache seqcycle", _sequences
     ),
     "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
-    "pg_catalog.pg_depend": Filling("classid objid refclassid refobjid refobjsubid deptype", _dependencies),
     "pg_catalog.pg_tables": Filling(
         "schemaname tablename tableowner hasindexes hasrules hastriggers rowsecurity", _tables
     ),

@@ -7,7 +7,7 @@ is computed on first use. So no search reads all rows, even with many tables.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime
 from difflib import get_close_matches
 from functools import cache
@@ -20,12 +20,15 @@ from mynode.relation.names import search_path
 from mynode.sql import plan
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.access_tables import ACCESS_TABLES
+from mynode.sql.catalog.dependency_tables import DEPENDENCY_TABLES
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.information_schema import INFORMATION_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import RELATION_TABLES
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
+from mynode.sql.catalog.user_types import user_types
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.types import Row, Value
@@ -34,7 +37,13 @@ STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
 LIVE_TABLES: Final = frozenset((SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity"))
 """The tables whose rows come from the running node, not from the catalog."""
-FILLINGS: Final = {**INFORMATION_TABLES, **FIXED_TABLES, **RELATION_TABLES, **ACCESS_TABLES}
+FILLINGS: Final = {**INFORMATION_TABLES, **FIXED_TABLES, **RELATION_TABLES, **DEPENDENCY_TABLES, **ACCESS_TABLES}
+_WITH_DEFINITIONS: Final = frozenset(
+    (
+        *("information_schema.check_constraints", "information_schema.columns", "information_schema.views"),
+        *("pg_catalog.pg_indexes", "pg_catalog.pg_views"),
+    )
+)
 
 
 def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> plan.CatalogRows | None:
@@ -59,9 +68,16 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
     return plan.CatalogRows(full_name, columns)
 
 
+def _settings(name: str, objects: CatalogObjects) -> Hashable:
+    """The session's settings, if the table has printed definitions, which depend on them."""
+    if name == "pg_catalog.pg_type":
+        return session_context() if any(type_.default for _, type_ in user_types(objects.catalog)) else None
+    return session_context() if name in _WITH_DEFINITIONS else None
+
+
 def system_rows(name: str, objects: CatalogObjects) -> Sequence[Row]:
     """All rows of a system table."""
-    return objects.kept(name, lambda: list(_computed(name, objects)))
+    return objects.kept(name, lambda: list(_computed(name, objects)), _settings(name, objects))
 
 
 def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
@@ -80,7 +96,7 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
             found[row[ordinal]].append(row)
         return dict(found)
 
-    return objects.kept((name, ordinal), by_value).get(value, ())
+    return objects.kept((name, ordinal), by_value, _settings(name, objects)).get(value, ())
 
 
 def live_rows(name: str, settings: SessionSettings | None, now: datetime, *, is_operator: bool) -> list[Row]:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Check, Schema, UserType
+from mynode.sql.catalog.definitions import stored_text, with_type
 from mynode.sql.catalog.objects import CatalogObjects, checksum_oids
 from mynode.sql.catalog.types import type_rows
 from mynode.values.types import Row, array_of
@@ -23,7 +24,8 @@ def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
         row, of_array = type_rows((type_.type, array_of(type_.type) or type_.type))
         if type_.is_domain:
             base = (type_.type.modifier, type_.type.oid) if type_.base is None else (-1, type_.base.oid)
-            rules = type_.not_null, type_.default, type_.default
+            default = type_.default and with_type(type_.default, type_.type)
+            rules = type_.not_null, default, default and stored_text(default, None)
             yield type_.oid, type_.name, *row[2:5], False, 0, 0, *row[8:], *home, "d", True, ",", *base, *rules
         else:
             yield *row, *home, "e", True, ",", -1, 0, False, None, None

@@ -1,67 +1,368 @@
-"""The query of a view, with the current names of tables and columns.
+"""Prints the query of a view as PostgreSQL 15 does, with the current names of its tables and columns.
 
-The view's text is the original one. If a table or its columns were renamed since then, the text gets `FROM new_name AS
-old_name (old_column, …)`. So all other parts of it stay correct.
+    written        SELECT name, count(*) FROM city WHERE capital GROUP BY 1
+    printed         SELECT city.name,
+                       count(*) AS count
+                      FROM city
+                     WHERE city.capital
+                     GROUP BY city.name
+
+Every column is qualified, and no two tables in sight have the same name. So the text keeps its meaning whatever was
+renamed or added since the view was created.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from itertools import chain, count
+from typing import Final, TypeAlias
+
+from mynode.base.frozen import Frozen
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import SearchPath, relation_key, schema_of
-from mynode.relation.schema import View, ViewUse
-from mynode.sql.binding.names import shown, use_of
+from mynode.relation.names import RelationKey, name_of, relation_key
+from mynode.relation.schema import View
+from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out
+from mynode.sql.binding.implied_names import implied_name
+from mynode.sql.binding.names import use_of, visible_relation
+from mynode.sql.binding.notes import Notes
+from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import quoted
-from mynode.sql.syntax.parser import parse_stored_query
 from mynode.sql.syntax.references import named_tables
-from mynode.sql.syntax.tokens import tokenize
+
+_INDENT: Final = 8
+_ITEM_INDENT: Final = 4
+_UNNAMED: Final = "?column?"
 
 
-def view_definition(view: View, catalog: Catalog, path: SearchPath | None = None) -> str:
-    """SQL text for the view's query. Tables that are not on the search path have their schemas, as in `shown`."""
-    text = view.query
-    bound = {use.written: use for use in view.uses}
-    changed = [
-        (reference, renamed)
-        for reference, _ in named_tables(parse_stored_query(text))
-        if (use := use_of(bound, reference.table)) and (renamed := _renamed(reference, use, catalog, path)) is not None
-    ]
-    for reference, renamed in sorted(changed, key=lambda pair: pair[0].position, reverse=True):
-        start = reference.position - 1
-        text = text[:start] + renamed + text[_end(text, reference) :]
-    return text
+class BoundView(Frozen):
+    """A view's query, and what it means.
+
+    Attributes:
+        columns: the columns of tables that it names, also through other views: each a table's key and a slot.
+    """
+
+    tree: ast.Query
+    notes: Notes
+    columns: frozenset[tuple[RelationKey, int]]
 
 
-def _renamed(reference: ast.NamedTable, use: ViewUse, catalog: Catalog, path: SearchPath | None) -> str | None:
-    """The text for a table in FROM; None if the original text is still correct."""
-    table, now = catalog.tables.get(use.table), shown(use.table, path)
-    is_same = relation_key(reference.table.schema or schema_of(use.table), reference.table.name) == use.table
-    is_same = is_same and (reference.table.schema is not None or now == quoted(reference.table.name))
-    names = [identifier.name for identifier in reference.columns]
-    names += [written for written, _ in use.columns[len(names) :]]
-    if table is None:
-        if is_same:
-            return None
-        names_now = names
-    else:
-        by_slot = {column.slot: column.name for column in table.columns}
-        there = [slot in by_slot for _, slot in use.columns]
-        names = [name for name, is_there in zip(names, there, strict=True) if is_there]
-        names_now = [by_slot[slot] for _, slot in use.columns if slot in by_slot]
-        is_shifted = not all(there[: len(reference.columns)])
-        if is_same and not is_shifted and (names == names_now or reference.columns):
-            return None
-    called = quoted(reference.alias or reference.table.name)
-    columns = f" ({', '.join(map(quoted, names))})" if reference.columns or names != names_now else ""
-    return f"{now} AS {called}{columns}"
+BindView: TypeAlias = Callable[[View, Catalog], BoundView]
+_binders: Final[list[BindView]] = []
 
 
-def _end(text: str, reference: ast.NamedTable) -> int:
-    """The offset after `[schema.]table [[AS] alias [(columns)]]`."""
-    tokens = [token for token in tokenize(text) if token.position >= reference.position]
-    last = 0 if reference.table.schema is None else 2
-    if reference.alias is not None:
-        last += 2 if tokens[last + 1].symbol == "AS" else 1
-    if reference.columns:
-        last += 2 * len(reference.columns) + 1
-    return tokens[last].position - 1 + len(tokens[last].text)
+def use_view_binder(bind: BindView) -> None:
+    """Install the planner's function. The planner cannot be imported here, because it reads the system tables."""
+    _binders[:] = [bind]
+
+
+def bound_view(view: View, catalog: Catalog) -> BoundView:
+    """The meaning of a view's query in this catalog."""
+    return _binders[0](view, catalog)
+
+
+def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> str:
+    """The view's query, as `pg_get_viewdef` returns it in the current session."""
+    bound = bound_view(view, catalog)
+    printer = _QueryPrinter(view, bound, pretty=pretty)
+    return f"{laid_out(printer.whole(bound.tree, [column.name for column in view.columns], is_visible=True))};"
+
+
+class _QueryPrinter(ExpressionPrinter):
+    """Prints a view's query.
+
+    Attributes:
+        _aliases: the printed name of each item of FROM, by its identity.
+        _in_sight: the printed names in the current query and in those around it.
+        _columns: the printed names of each column's table and of the column itself.
+    """
+
+    def __init__(self, view: View, bound: BoundView, *, pretty: bool) -> None:
+        super().__init__(view.query, bound.notes, pretty=pretty)
+        uses = {use.written: use for use in view.uses}
+        self._relations = {
+            id(reference): use.table
+            if (use := use_of(uses, reference.table))
+            else relation_key(reference.table.schema or "pg_catalog", reference.table.name)
+            for reference, _ in named_tables(bound.tree)
+        }
+        self._common = {node.name for node in ast.walk(bound.tree) if isinstance(node, ast.CommonTable)}
+        self._compared = bound.notes.all_join_columns()
+        self._aliases: dict[int, str] = {}
+        self._in_sight: frozenset[str] = frozenset()
+        self._columns: dict[PlanColumn, tuple[str, str]] = {}
+
+    def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
+        bound = self.notes.bound(node)
+        if isinstance(bound, ColumnValue | OuterValue) and bound.column in self._columns:
+            return ".".join(map(quote_identifier, self._columns[bound.column]))
+        if bound is not None and bound.type.fields:
+            for part in walk(bound):
+                if isinstance(part, ColumnValue | OuterValue) and part.column in self._columns:
+                    return f"{quote_identifier(self._columns[part.column][0])}.*"
+        if isinstance(node, ast.ColumnReference) and node.table is not None:
+            return f"{quote_identifier(name_of(RelationKey(node.table)))}.{quote_identifier(node.column)}"
+        return super().column(node)
+
+    def query(self, query: ast.Query) -> str:
+        return self.whole(query, (), is_visible=False)
+
+    def whole(self, query: ast.Query | ast.QueryBody, names: Sequence[str], *, is_visible: bool) -> str:
+        """A query with all its clauses.
+
+        Args:
+            names: the names of its columns, if they are not its own.
+            is_visible: whether the names of its columns matter.
+        """
+        if not isinstance(query, ast.Query):
+            query = ast.Query(query, (), None, None, (), query.position)
+        indent, in_sight, body = self.indent, self._in_sight, query.body
+        if isinstance(body, ast.Select):
+            self._name_sources(body.sources)
+        text = self._with(query.common_tables)
+        if isinstance(body, ast.SetOperation):
+            text += self._set_operation(body, names or _names_of(body), is_visible=is_visible)
+        else:
+            self.indent += _INDENT
+            text += self._select(body, names, is_visible) if isinstance(body, ast.Select) else self._values(body)
+        if query.order_by:
+            text += self._clause(" ORDER BY ", 1) + self.order(query.order_by, lambda key: self._key(key, body))
+        if query.offset is not None:
+            text += self._clause(" OFFSET ") + self.piece(query.offset).text
+        if query.limit is not None and query.with_ties:
+            text += f"{self._clause(' FETCH FIRST ')}({self.piece(query.limit).text}) ROWS WITH TIES"
+        elif query.limit is not None:
+            text += self._clause(" LIMIT ") + self.piece(query.limit).text
+        for locking in query.locking:
+            text += self._clause(" FOR SHARE" if locking.is_shared else " FOR UPDATE")
+            text += f" OF {_names(each.name for each in locking.tables)}" * bool(locking.tables)
+            text += f" {locking.wait.value}".rstrip()
+        self.indent, self._in_sight = indent, in_sight
+        return text
+
+    def _clause(self, words: str, extra: int = 0) -> str:
+        return self.line(words, -_INDENT, _INDENT, extra)
+
+    def _on_own_lines(self, items: Iterable[str]) -> str:
+        """The items with commas, each but the first on a new line."""
+        text = ""
+        for item in items:
+            text += ", " + ("" if item.startswith(NEW_LINE) else self._clause("", _ITEM_INDENT)) if text else ""
+            text += item
+        return text
+
+    def _with(self, tables: Sequence[ast.CommonTable]) -> str:
+        if not tables:
+            return ""
+        self.indent += _INDENT
+        text = " WITH RECURSIVE " if any(table.may_recur for table in tables) else " WITH "
+        text += ", ".join(map(self._common_table, tables))
+        return text + self.line("", -_INDENT)
+
+    def _common_table(self, table: ast.CommonTable) -> str:
+        text = quote_identifier(table.name) + f"({_names(each.name for each in table.columns)})" * bool(table.columns)
+        text += {None: " AS (", True: " AS MATERIALIZED (", False: " AS NOT MATERIALIZED ("}[table.materialized]
+        text += f"{self.line('')}{self.whole(table.query, (), is_visible=True)}{self.line('')})"
+        if (search := table.search) is not None:
+            text += f" SEARCH {'BREADTH' if search.breadth_first else 'DEPTH'} FIRST BY "
+            text += f"{_names(each.name for each in search.by)} SET {quote_identifier(search.name.name)}"
+        if (cycle := table.cycle) is not None:
+            text += f" CYCLE {_names(each.name for each in cycle.columns)} SET {quote_identifier(cycle.mark.name)}"
+            if (cycle.value, cycle.default) != (ast.BooleanLiteral(True, 0), ast.BooleanLiteral(False, 0)):
+                text += f" TO {self.piece(cycle.value).text} DEFAULT {self.piece(cycle.default).text}"
+            text += f" USING {quote_identifier(cycle.path.name)}"
+        return text
+
+    def _set_operation(self, node: ast.SetOperation, names: Sequence[str], *, is_visible: bool) -> str:
+        def printed(operand: ast.Query | ast.QueryBody, *, is_first: bool) -> str:
+            text = "(" + self.line("", _INDENT) if isinstance(operand, ast.SetOperation) else ""
+            text += self.line("") if not text and not is_first else ""
+            query = self.whole(operand, names, is_visible=is_visible and is_first)
+            text += f"({query})" if isinstance(operand, ast.Query) else query
+            return text + self.line(")", -_INDENT) if isinstance(operand, ast.SetOperation) else text
+
+        first, *others = node.operands
+        text, words = printed(first, is_first=True), f"{node.operator.value} {'' if node.distinct else 'ALL '}"
+        for ordinal, operand in enumerate(others):
+            text += f" {words}" if ordinal == 0 and isinstance(first, ast.SetOperation) else self.line(words)
+            text += printed(operand, is_first=False)
+        return text
+
+    def _values(self, values: ast.Values) -> str:
+        rows = (
+            ",".join(self.value(cell, "").text for cell in row if not isinstance(cell, ast.Default))
+            for row in values.rows
+        )
+        return " VALUES " + ", ".join(f"({row})" for row in rows)
+
+    # --- SELECT -------------------------------------------------------------------------------------------------------
+
+    def _select(self, select: ast.Select, names: Sequence[str], is_visible: bool) -> str:
+        text = " SELECT"
+        if select.distinct_on:
+            text += f" DISTINCT ON ({', '.join(self._key(key, select) for key in select.distinct_on)})"
+        elif select.distinct:
+            text += " DISTINCT"
+        given = names if len(names) == len(select.items) else [None] * len(select.items)
+        text += " " + self._on_own_lines(
+            self._item(item, name, is_visible) for item, name in zip(select.items, given, strict=True)
+        )
+        if select.sources:
+            text += self._clause(" FROM ", 2) + self._on_own_lines(map(self._source, select.sources))
+        if select.where is not None:
+            text += self._clause(" WHERE ", 1) + self.piece(select.where).text
+        if select.group_by or select.grouping_sets:
+            text += self._clause(" GROUP BY ", 1) + self._groups(select)
+        if select.having is not None:
+            text += self._clause(" HAVING ") + self.piece(select.having).text
+        if select.windows:
+            text += self._clause(" WINDOW ", 1)
+            text += ", ".join(
+                f"{quote_identifier(each.name.name)} AS {self.window(each.window)}" for each in select.windows
+            )
+        return text
+
+    def _item(self, item: ast.SelectItem, name: str | None, is_visible: bool) -> str:
+        if isinstance(item, ast.Star):
+            return "*" if item.table is None else f"{quote_identifier(name_of(RelationKey(item.table)))}.*"
+        node, text = item.expression, self.piece(item.expression).text
+        if isinstance(node, ast.Field) and node.name is None:
+            return text
+        name = name or item.alias or implied_name(node)
+        if isinstance(node, ast.ColumnReference | ast.Field) and not text.startswith("("):
+            if text.endswith(".*"):  # Here it would mean all columns, and not one row value.
+                return f"{text.removesuffix('.*')} AS {quote_identifier(name)}"
+            if text.rpartition(".")[2] == quote_identifier(name):
+                return text
+        return text if name == _UNNAMED and not is_visible else f"{text} AS {quote_identifier(name)}"
+
+    def _key(self, node: ast.Expression, body: ast.QueryBody) -> str:
+        """An item of ORDER BY, GROUP BY or DISTINCT ON, which can be the position or the name of a selected column."""
+        names, ordinal = _names_of(body), None
+        if isinstance(node, ast.IntegerLiteral):
+            ordinal = node.value - 1
+        elif isinstance(node, ast.ColumnReference) and self.notes.bound(node) is None and node.column in names:
+            ordinal = names.index(node.column)
+        if ordinal is None or not names:
+            return self.sort_key(node) if ordinal is None else str(ordinal + 1)
+        item = body.items[ordinal] if isinstance(body, ast.Select) else None
+        return self.sort_key(item.expression) if isinstance(item, ast.SelectExpression) else str(ordinal + 1)
+
+    def _groups(self, select: ast.Select) -> str:
+        keys, sets = [self._key(key, select) for key in select.group_by], select.grouping_sets
+        if not sets:
+            return ", ".join(keys)
+        if keys and sets == tuple(tuple(range(size)) for size in range(len(keys), -1, -1)):
+            return f"ROLLUP({', '.join(keys)})"
+        return f"GROUPING SETS ({', '.join('(' + ', '.join(keys[key] for key in members) + ')' for members in sets)})"
+
+    # --- FROM ---------------------------------------------------------------------------------------------------------
+
+    def _name_sources(self, references: Iterable[ast.TableReference]) -> None:
+        for reference in _leaves(references):
+            source = self.notes.source(reference)
+            if source is None:
+                continue
+            key = self._relations.get(id(reference))
+            wanted = name_of(key) if key is not None and reference.alias is None else source.name
+            alias = _unused(wanted, self._in_sight)
+            self._aliases[id(reference)] = alias
+            self._in_sight |= {alias}
+            self._columns |= {column: (alias, name) for column, name in self._column_names(reference).items()}
+
+    def _column_names(self, reference: ast.NamedTable | ast.DerivedTable | ast.FunctionTable) -> dict[PlanColumn, str]:
+        """The names of a source's columns: the current ones, unless the query gives others or joins by the old ones."""
+        source = self.notes.source(reference)
+        if source is None:
+            return {}
+        written = {column: column.name for column in source.columns}
+        names = {column: column.name for column in source.row or source.columns}
+        kept = {
+            column: name
+            for column, name in written.items()
+            if name in self._compared or any(name == given.name for given in reference.columns)
+        }
+        taken = {*self._compared, *kept.values()}
+        for column, name in names.items():
+            is_free = name not in taken or name == written.get(column)
+            names[column] = kept.get(column) or (name if is_free else _unused(name, {*taken, *names.values()}))
+        return names
+
+    def _source(self, reference: ast.TableReference) -> str:
+        if isinstance(reference, ast.JoinedTables):
+            return self._joins(reference)
+        alias, names = self._aliases[id(reference)], self._column_names(reference)
+        lists_columns = bool(reference.columns) or any(column.name != name for column, name in names.items())
+        columns = [quote_identifier(name) for name in names.values()]
+        if isinstance(reference, ast.NamedTable):
+            key = self._relations.get(id(reference))
+            name = reference.table.name if key is None else name_of(key)
+            text = quote_identifier(name) if key is None else visible_relation(key, is_hidden=name in self._common)
+            if alias == name and reference.alias is None and not lists_columns:
+                return text
+        elif isinstance(reference, ast.DerivedTable):
+            text = f"{'LATERAL ' * reference.lateral}({self.whole(reference.query, (), is_visible=True)})"
+        else:
+            calls = ", ".join(map(self.call, reference.calls))
+            is_lateral = any(isinstance(node, ast.ColumnReference) for node in ast.walk(reference.calls))
+            text = "LATERAL " * is_lateral + (calls if len(reference.calls) == 1 else f"ROWS FROM({calls})")
+            text += " WITH ORDINALITY" * reference.with_ordinality
+            columns = [
+                f"{name} {self.type_name(type_)}" for name, type_ in zip(columns, reference.types, strict=False)
+            ] or columns
+            lists_columns = True
+        return f"{text} {quote_identifier(alias)}" + f"({', '.join(columns)})" * lists_columns
+
+    def _joins(self, joined: ast.JoinedTables) -> str:
+        text = self._source(joined.first)
+        for join in joined.joins:
+            using = self.notes.join_columns(join)
+            kind = (
+                join.kind if using or join.on is not None or join.kind is not ast.JoinKind.INNER else ast.JoinKind.CROSS
+            )
+            text += self._clause(" JOIN " if kind is ast.JoinKind.INNER else f" {kind.value} JOIN ", _ITEM_INDENT)
+            right = self._source(join.table)
+            text += f"({right})" if self.pretty and isinstance(join.table, ast.JoinedTables) else right
+            if using:
+                text += f" USING ({_names(using)})"
+            elif join.on is not None:
+                condition = self.piece(join.on).text
+                text += f" ON {condition}" if self.pretty else f" ON ({condition})"
+            elif kind is not ast.JoinKind.CROSS:
+                text += " ON TRUE"
+            text = text if self.pretty else f"({text})"
+        return text
+
+
+def _unused(name: str, taken: Container[str]) -> str:
+    """The name, or `name_1`, `name_2` and so on."""
+    return next(each for each in chain([name], (f"{name}_{number}" for number in count(1))) if each not in taken)
+
+
+def _leaves(
+    references: Iterable[ast.TableReference],
+) -> Iterator[ast.NamedTable | ast.DerivedTable | ast.FunctionTable]:
+    for reference in references:
+        if isinstance(reference, ast.JoinedTables):
+            yield from _leaves((reference.first, *(join.table for join in reference.joins)))
+        else:
+            yield reference
+
+
+def _names_of(body: ast.Query | ast.QueryBody) -> list[str]:
+    """The names of a query's columns; empty if its text does not list them."""
+    if isinstance(body, ast.Query):
+        return _names_of(body.body)
+    if isinstance(body, ast.SetOperation):
+        return _names_of(body.operands[0])
+    if isinstance(body, ast.Values):
+        return [f"column{number}" for number in range(1, len(body.rows[0]) + 1)]
+    items = [item for item in body.items if isinstance(item, ast.SelectExpression)]
+    is_expanded = any(isinstance(item.expression, ast.Field) and item.expression.name is None for item in items)
+    if is_expanded or len(items) < len(body.items):
+        return []
+    return [item.alias or implied_name(item.expression) for item in items]
+
+
+def _names(names: Iterable[str]) -> str:
+    return ", ".join(map(quote_identifier, names))

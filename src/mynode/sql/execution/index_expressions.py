@@ -10,11 +10,9 @@ from typing import Any, Final
 
 from mynode.relation.computed import Compute, use_expressions
 from mynode.relation.schema import Index, Table
-from mynode.sql.binding.definition_text import key_text
-from mynode.sql.binding.index_expressions import bound_index, shown_index
+from mynode.sql.binding.index_expressions import bound_index, shown_keys
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.syntax.keywords import quoted
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
 
@@ -51,11 +49,7 @@ class _Expressions:
         return for_every_session
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
-        keys = shown_index(table, index).keys
-        return [
-            quoted(table.columns[column.ordinal].name) if column.expression is None else key_text(key, pretty=True)
-            for key, column in zip(keys, index.columns, strict=True)
-        ]
+        return shown_keys(table, index.columns, pretty=True)
 
 
 def install() -> None:

@@ -5,14 +5,12 @@ They look up objects by oid or name in `ExecutionContext.facts`.
 
 from __future__ import annotations
 
-import re
 from decimal import Decimal
 from itertools import product
 from typing import Final, Protocol
 
-from mynode.base.limits import PORTION
 from mynode.base.sql_errors import UndefinedTableError
-from mynode.relation.names import PUBLIC, SearchPath, is_temporary, search_path
+from mynode.relation.names import SearchPath, is_temporary
 from mynode.relation.schema import Sequence
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.function import Function, Implementation
@@ -55,7 +53,10 @@ class CatalogFacts(Protocol):
     def index_definition(self, oid: int, column: int, *, pretty: bool) -> str | None:
         """The definition of an index in SQL; or, if `column` is not 0, only of its column with this number."""
 
-    def view_definition(self, oid: int) -> str | None:
+    def expression(self, text: str, table: int, *, pretty: bool) -> str | None:
+        """A stored expression over the columns of a table, which is 0 if it has none."""
+
+    def view_definition(self, oid: int, *, pretty: bool) -> str | None:
         """The query of a view."""
 
     def function(self, oid: int) -> tuple[str, str] | None:
@@ -127,22 +128,8 @@ def _format_type(context: CatalogContext, oid: int | None, modifier: int | None)
     return None if oid is None else context.facts().format_type(oid, modifier)
 
 
-_CAST: Final = re.compile(r"'[^']*'|::(\w+)\.")
-_SEQUENCE: Final = re.compile(r"^nextval\('([^'.]+)'::regclass\)$")
-
-
-def for_showing(text: str, path: SearchPath | None = None) -> str:
-    """Stored text with cast types unqualified if they are on the search path: `'ok'::public.mood` is `'ok'::mood`."""
-    visible = search_path() if path is None else path
-    if len(text) > PORTION:
-        return text
-    return _CAST.sub(lambda found: "::" if found[1] in visible else found[0], text)
-
-
-def _expression(text: str, *_: int) -> str:
-    """Stored text assumes that `public` is on the search path. If it is not, as in pg_dump, names need their schema."""
-    text = for_showing(text)
-    return text if PUBLIC in search_path() else _SEQUENCE.sub(rf"nextval('{PUBLIC}.\1'::regclass)", text)
+def _expression(context: CatalogContext, text: str, table: int, pretty: bool = False) -> str | None:
+    return context.facts().expression(text, table, pretty=pretty)
 
 
 def _constraint(context: CatalogContext, oid: int, pretty: bool = False) -> str | None:
@@ -153,10 +140,10 @@ def _index(context: CatalogContext, oid: int, column: int = 0, pretty: bool = Fa
     return context.facts().index_definition(oid, column, pretty=pretty)
 
 
-def _view(context: CatalogContext, view: int | str, _: bool | int = False) -> str | None:
+def _view(context: CatalogContext, view: int | str, pretty: bool | int = False) -> str | None:
     facts = context.facts()
     oid = relation_named(context, view) if isinstance(view, str) else view
-    return facts.view_definition(oid)
+    return facts.view_definition(oid, pretty=pretty is not False)
 
 
 def relation_named(context: CatalogContext, name: str) -> int:
@@ -317,7 +304,7 @@ CATALOG: Final = (
     _asking("pg_table_is_visible", (OID,), BOOLEAN, _is_visible),
     *(Function(f"pg_{kind}_is_visible", (OID,), BOOLEAN, _yes) for kind in _KINDS),
     Function("format_type", (OID, INTEGER), TEXT, _format_type, strict=False, nullable=True, takes_context=True),
-    *(Function("pg_get_expr", (TEXT, OID, *more), TEXT, _expression) for more in ((), (BOOLEAN,))),
+    *(_asking("pg_get_expr", (TEXT, OID, *more), TEXT, _expression) for more in ((), (BOOLEAN,))),
     *(_asking("pg_get_constraintdef", (OID, *more), TEXT, _constraint) for more in ((), (BOOLEAN,))),
     *(_asking("pg_get_indexdef", (OID, *more), TEXT, _index) for more in ((), (INTEGER, BOOLEAN))),
     *(

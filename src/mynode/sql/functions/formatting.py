@@ -10,13 +10,25 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError, NullValueNotAllowedError, ProgramLimitExceededError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.strings import concatenate, pad_left, pad_right, replace
-from mynode.sql.syntax.keywords import FUNCTION_ONLY, RESERVED
+from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY, RESERVED, words
 from mynode.values.portions import join, joined, portions
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import ANY, INTEGER, TEXT, Value
 
 _SAFE: Final = re.compile(r"[a-z0-9_]+", re.ASCII)
-_QUOTED_WORDS: Final = RESERVED | FUNCTION_ONLY
+_QUOTED_WORDS: Final = (
+    RESERVED
+    | FUNCTION_ONLY
+    | COLUMN_ONLY
+    | words(
+        """
+    BIGINT BIT BOOLEAN CHAR CHARACTER COALESCE DEC DECIMAL EXTRACT FLOAT GREATEST GROUPING INOUT INT INTEGER LEAST
+    NATIONAL NCHAR NONE NORMALIZE NULLIF NUMERIC OUT OVERLAY POSITION REAL SMALLINT SUBSTRING TIME TIMESTAMP TREAT TRIM
+    USER VARCHAR
+    """
+    )
+)
+"""The words that PostgreSQL quotes, because they cannot name everything."""
 _SPECIFIER: Final = re.compile(
     r"%(?:(?P<ordinal>\d{1,9})\$)?(?P<left>-*)(?P<width>\*(?:(?P<width_ordinal>\d{1,9})\$)?|\d{0,9})(?P<kind>.?)",
     re.DOTALL,

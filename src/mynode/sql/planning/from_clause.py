@@ -33,6 +33,7 @@ from mynode.relation.schema import ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, resolve_type
+from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -128,6 +129,19 @@ class FromPlanner:
 
     def _reference(self, reference: ast.TableReference, before: tuple[Scope, ...]) -> Rows:
         """One table, query, function or join. `before` contains what a LATERAL query or a function can use."""
+        if isinstance(reference, ast.JoinedTables):
+            left = self._reference(reference.first, before)
+            for join in reference.joins:
+                left = self._join(left, join, before)
+            return left
+        rows = self._single(reference, before)
+        if (notes := current_notes()) is not None:
+            notes.add_source(reference, rows.scope.sources[0])
+        return rows
+
+    def _single(
+        self, reference: ast.NamedTable | ast.DerivedTable | ast.FunctionTable, before: tuple[Scope, ...]
+    ) -> Rows:
         match reference:
             case ast.NamedTable():
                 return self._named(reference)
@@ -138,11 +152,6 @@ class FromPlanner:
                 return _called(self._plan_lateral(reference.query, self._lateral_binder(before)), name, reference)
             case ast.FunctionTable():
                 return self._functions(reference, self._lateral_binder(before))
-            case ast.JoinedTables(first, joins):
-                left = self._reference(first, before)
-                for join in joins:
-                    left = self._join(left, join, before)
-                return left
 
     # --- functions and lateral queries --------------------------------------------------------------------------------
 
@@ -221,6 +230,7 @@ class FromPlanner:
             return Rows(rows, Scope((Source(name, columns, oid=system.oid, qualified=full_name),)))
         sequence = self._tables.sequence(reference.table)
         if sequence is not None:
+            self._tables.note_named(reference.table, sequence)
             return self._sequence(sequence, name, reference)
         table = self._tables.find(reference.table)
         self._tables.need(SELECT, table)
@@ -234,7 +244,10 @@ class FromPlanner:
         ordinals = () if table.primary_key is None else table.primary_key.columns
         key = tuple(scan.table_columns[ordinal] for ordinal in ordinals)
         full_name = qualified(table.schema, table.name) if reference.alias is None else None
-        return Rows(scan, Scope((Source(name, columns, key, FIRST_ID + table.id, row_key, full_name),)))
+        if bound is not None and full_name is not None and reference.table.schema is not None:
+            full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
+        row = () if bound is None else _current_row(scan, columns, reference)
+        return Rows(scan, Scope((Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, row=row),)))
 
     def _sequence(self, sequence: relation.Sequence, name: str, reference: ast.NamedTable) -> Rows:
         """The only row of a sequence: its last number, and whether that number was used."""
@@ -271,6 +284,8 @@ class FromPlanner:
         )
         names = _common_names(join, left.scope, right.scope)
         if names:
+            if (notes := current_notes()) is not None:
+                notes.add_join(join, tuple(name.name for name in names))
             return self._joined_by_name(join, left, right, scope, names)
         visible = {column: column for column in scope.columns()}
         scope = replace(scope, visible=tuple(visible.get(column, column) for column in both.columns()))
@@ -310,6 +325,7 @@ class FromPlanner:
         for name in names:
             sides = [_side_column(name, left.scope, "left"), _side_column(name, right.scope, "right")]
             hidden.update(sides)
+            note_columns(sides)
             pair = [ColumnValue(joined.get(side, side)) for side in sides]
             conditions.append(binder.equality(ColumnValue(sides[0]), ColumnValue(sides[1]), name.position))
             values.append(_merged(join.kind, *binder.of_one_type(pair[0], pair[1], name.position)))
@@ -329,6 +345,13 @@ class FromPlanner:
         rest = [column for column in (*left.scope.columns(), *right.scope.columns()) if column not in hidden]
         visible = (*merged, *(joined.get(column, column) for column in rest))
         return Rows(node, replace(scope, visible=visible))
+
+
+def _current_row(scan: plan.Scan, known: Sequence[PlanColumn], reference: ast.NamedTable) -> tuple[PlanColumn, ...]:
+    """The columns of a table in a view, with their current names unless the view gives them others."""
+    given = {identifier.name for identifier in reference.columns}
+    aliased = {column: column for column in known if column.name in given}
+    return tuple(aliased.get(column, column) for column in scan.table_columns)
 
 
 def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:
@@ -403,6 +426,7 @@ def _outer(sources: Sequence[Source], is_outer: bool) -> Sequence[Source]:
         replace(
             source,
             columns=tuple(replace(column, nullable=True) for column in source.columns),
+            row=tuple(replace(column, nullable=True) for column in source.row),
             row_key=None,
             optional=True,
         )

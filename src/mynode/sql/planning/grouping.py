@@ -17,6 +17,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError
 from mynode.sql import plan
 from mynode.sql.binding.aggregate_calls import GROUPING
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.functions.arrays import subscript
@@ -68,9 +69,11 @@ def with_determined(
         ColumnValue(column)
         for source in scope.sources
         if source.key and grouped.issuperset(source.key)
-        for column in source.columns
+        for column in source.row or source.columns
         if column in used and column not in grouped
     )
+    if (notes := current_notes()) is not None:
+        notes.keys.update(each.oid for each in scope.sources if any(key.column in each.columns for key in determined))
     added = range(len(keys), len(keys) + len(determined))
     return (*keys, *determined), [members | set(added) for members in sets]
 

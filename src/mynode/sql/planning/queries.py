@@ -35,6 +35,7 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.open_types import settled
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.subqueries import EachRow, Pending, limited, parted, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.window_calls import Windows
@@ -213,7 +214,8 @@ class QueryPlanner:
         inner = QueryPlanner(self._tables.in_view(view), self._parameters, self._ids)
         inner._uses = self._uses
         try:
-            node = inner.query(parse_stored_query(view.query))
+            with as_stored():
+                node = inner.query(parse_stored_query(view.query))
         except SqlError as error:
             error.position = None
             raise

@@ -16,10 +16,11 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.implied_names import implied_name
+from mynode.sql.binding.notes import note_columns
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import Scope
 from mynode.sql.binding.subqueries import Pending, operands
-from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey
+from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey, columns_in
 from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.tracks import HIDDEN
 from mynode.sql.planning.windows import window_calls
@@ -76,9 +77,12 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
         known = scope.columns() if item.table is None else scope.source(item.table, item.position).columns
         columns = [column for column in known if not column.name.startswith(HIDDEN)]
         binder.bare_columns.extend((column, item.position) for column in columns)
+        note_columns(columns)
         return [Output(column.name, ColumnValue(column)) for column in columns]
     if isinstance(item.expression, ast.Field) and item.expression.name is None:
-        return [Output(name, entry) for name, entry in all_entries(binder.value(item.expression.row), item.position)]
+        row = binder.row_to_take_apart(item.expression.row)
+        note_columns(columns_in(row))
+        return [Output(name, entry) for name, entry in all_entries(row, item.position)]
     return [Output(item.alias or implied_name(item.expression), binder.bind(item.expression))]
 
 
@@ -87,7 +91,10 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
     selected = _by_position(node, outputs, clause)
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None:
         selected = _by_name(node, outputs, clause)
-    return selected or binder.value(node)
+    if selected is not None:
+        return selected
+    value = binder.value(node)
+    return next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
 
 
 def grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, binder: Binder) -> Expression:

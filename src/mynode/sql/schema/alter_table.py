@@ -36,19 +36,21 @@ from mynode.relation.schema import (
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.stored_expressions import bind_check, bind_default, default_of, row_rules
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, columns_in, is_volatile
+from mynode.sql.binding.stored_expressions import default_of, row_rules
+from mynode.sql.catalog.definitions import columns_in, columns_of
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
 from mynode.sql.schema.column_types import check_new_identity, converted, is_widening, refuse_viewed, with_type
 from mynode.sql.schema.constraint_names import default_name
+from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.foreign_keys import define_foreign_key, incompatible, parent_of
 from mynode.sql.schema.generated import (
-    check_generated,
     generated_from,
     refuse_default,
     refuse_type_change,
+    with_generated,
     without_expression,
 )
-from mynode.sql.schema.indexes import change_expressions, columns_of, unique_index
+from mynode.sql.schema.indexes import change_expressions, unique_index
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.renaming import rename_column
 from mynode.sql.schema.sequences import (
@@ -62,7 +64,6 @@ from mynode.sql.schema.sequences import (
 from mynode.sql.schema.tables import define_check, define_column, key_ordinals
 from mynode.sql.schema.views import needs_key, still_needed, uses_column
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import holds_the_same
 
 
@@ -223,7 +224,7 @@ class _Alteration:
         value = default_of(column, self._ids)
         if is_volatile(value) or column.generated is not None:
             self._rewrites = True
-        check_generated(definition, self._table, self._ids)
+        self._table = with_generated(self._table, definition, self._ids)
         self._missing[column.slot] = value
         if column.not_null:
             self._not_null.append(column.name)
@@ -265,12 +266,7 @@ class _Alteration:
         def moved(ordinal: int) -> int:
             return ordinal - (ordinal > dropped)
 
-        columns = self._ids.of_table(table, table.name)
-        kept_checks = []
-        for check in table.checks:
-            condition = bind_check(parse_stored_expression(check.condition), table, columns, self._ids)
-            if columns[dropped] not in columns_in(condition):
-                kept_checks.append(check)
+        kept_checks = [check for check in table.checks if dropped not in columns_in(check.condition, table)]
         key = table.primary_key
         if key is not None and dropped in key.columns:
             key = None
@@ -319,7 +315,7 @@ class _Alteration:
         if action.default is None:
             self._change_column(ordinal, replace(column, default=None, identity=None, sequence=None))
             return
-        bind_default(action.default.expression, column.type, column.name, self._ids)
+        column = with_stored_default(column, action.default)
         self._change_column(ordinal, with_default(column, action.default, self._tables))
 
     def _set_not_null(self, action: ast.SetNotNull) -> None:

@@ -20,27 +20,30 @@ from mynode.sql.schema.indexes import immutable
 from mynode.sql.syntax import ast
 
 
-def check_generated(definition: ast.ColumnDefinition, table: Table, ids: ColumnIds) -> None:
-    """Check the expression of a new column, which the table already has.
+def with_generated(table: Table, definition: ast.ColumnDefinition, ids: ColumnIds) -> Table:
+    """The table with the checked expression of a new column, which it already has.
 
     Raises `InvalidObjectDefinitionError`, or the error of the expression.
     """
+    if definition.generated is None:
+        return table
     column = next(column for column in table.columns if column.name == definition.name)
-    if definition.generated is None or column.generated is None:
-        return
     row = ids.of_table(table, table.name)
-    immutable(
+    text, _ = immutable(
         definition.generated,
         "generation expression is not immutable",
         lambda node: bind_generated(node, column, table, row, ids),
     )
-    for ordinal in columns_in(column.generated, table):
+    for ordinal in columns_in(text, table):
         if table.columns[ordinal].generated is not None:
             raise InvalidObjectDefinitionError(
                 f'cannot use generated column "{table.columns[ordinal].name}" in column generation expression',
                 detail="A generated column cannot reference another generated column.",
                 position=definition.generated.expression.position,
             )
+    return replace(
+        table, columns=tuple(replace(each, generated=text) if each is column else each for each in table.columns)
+    )
 
 
 def generated_from(table: Table, ordinal: int) -> Iterator[Column]:

@@ -25,14 +25,14 @@ from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
-from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names, in_utc
+from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.catalog.definitions import columns_in
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
 from mynode.sql.schema.constraint_names import default_names
+from mynode.sql.schema.defining import bound_as_stored, for_storing
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
@@ -65,8 +65,9 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
     _check_count(len(columns) + len(included), statement.position)
     condition = None
     if statement.where is not None:
-        immutable(statement.where, _MUTABLE_CONDITION, lambda node: bind_index_condition(node, table, row))
-        condition = without_table(statement.where.text)
+        condition, _ = immutable(
+            statement.where, _MUTABLE_CONDITION, lambda node: bind_index_condition(node, table, row)
+        )
     if statement.is_gin:
         condition = _NEVER
         tables.notices.append(Notice(_GIN_IS_EMPTY, "01000", "WARNING"))
@@ -91,12 +92,12 @@ def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]
     nulls_first = column.descending if column.nulls_first is None else column.nulls_first
     if isinstance(column.value, ast.Identifier):
         return KeyColumn(_ordinal(table, column.value), column.descending, nulls_first)
-    bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row))
+    text, bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row))
     if isinstance(bound, ColumnValue):  # only parentheses around a column
         return KeyColumn(row.index(bound.column), column.descending, nulls_first)
     if not is_stored(bound.type):
         raise InvalidTableDefinitionError(f"an index column cannot have pseudo-type {bound.type}")
-    return KeyColumn(EXPRESSION, column.descending, nulls_first, without_table(column.value.text))
+    return KeyColumn(EXPRESSION, column.descending, nulls_first, text)
 
 
 def _ordinal(table: Table, column: ast.Identifier) -> int:
@@ -106,29 +107,25 @@ def _ordinal(table: Table, column: ast.Identifier) -> int:
     return ordinal
 
 
-def immutable(stored: ast.StoredExpression, message: str, bind: Callable[[ast.Expression], Expression]) -> Expression:
-    """The bound expression. Raises an `InvalidObjectDefinitionError` with this message if its value can change while
-    the row stays the same.
+def immutable(
+    written: ast.StoredExpression, message: str, bind: Callable[[ast.Expression], Expression]
+) -> tuple[str, Expression]:
+    """The text to store, and its meaning. Raises an `InvalidObjectDefinitionError` with this message if its value can
+    change while the row stays the same.
 
-    A constant such as `'2026-01-01'::timestamptz` depends on the session's time zone. So the expression is bound a
-    second time in UTC, in which it will always be bound later.
+    The binder computes casts of constants at once, and `DATE '2026-01-01'::timestamptz` depends on the session's time
+    zone. So the stored text, which is always bound in UTC, must mean the same as the written one.
     """
-    bound = bind(stored.expression)
-    with in_utc():
-        is_same = bind(stored.expression) == bound
+    text = without_table(for_storing(written, bind))
+    bound = bind(written.expression)
+    is_same = bound_as_stored(text, bind) == bound
     calls = [node.function for node in walk(bound) if isinstance(node, Call)]
-    if not all(map(is_immutable, calls)) or not is_same:
-        raise InvalidObjectDefinitionError(
-            message,
-            hint=None if is_same else "Write the time zone in the constant, such as '2026-01-01 00:00+01'.",
-        )
-    return bound
-
-
-def columns_of(table: Table, index: Index) -> set[int]:
-    """The ordinals of all columns that the index uses, including in its expressions and its condition."""
-    used = {column.ordinal for column in index.columns if column.expression is None}
-    return used.union(index.included, *(columns_in(text, table) for text in index.expressions))
+    if not all(map(is_immutable, calls)):
+        raise InvalidObjectDefinitionError(message)
+    if not is_same:
+        hint = "Write the constant with a time zone, such as '2026-01-01 00:00+01'."
+        raise InvalidObjectDefinitionError(message, hint=hint)
+    return text, bound
 
 
 def change_expressions(table: Table, change: Callable[[str], str]) -> Table:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mynode.sql.binding.type_names import for_storing
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -17,8 +16,8 @@ def rename_column(expression: str, old: str, new: str) -> str:
 
 
 def without_table(expression: str) -> str:
-    """The expression as it is stored: with `column` instead of `table.column`, and with the schemas of its types."""
-    return _rewritten(for_storing(expression), lambda reference: reference.column, starts_at_table=True)
+    """The expression with `column` instead of `table.column`, so that the table can be renamed."""
+    return _rewritten(expression, lambda reference: reference.column, starts_at_table=True)
 
 
 def _rewritten(text: str, name: Callable[[ast.ColumnReference], str | None], *, starts_at_table: bool) -> str:

@@ -21,7 +21,6 @@ from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
 from mynode.sql.schema.sequences import owned_by, without_defaults
-from mynode.sql.schema.types import refuse_named_types
 from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
@@ -52,7 +51,6 @@ def rename_schema(statement: ast.RenameSchema, tables: TableNames) -> plan.Renam
     tables.need(OWNERSHIP, schema)
     tables.need(CREATE, catalog.here)
     _check_new(statement.new_name, tables)
-    refuse_named_types(schema, catalog)
     keys = {
         relation.key: relation_key(new, relation.name) for relation in catalog.relations() if relation.schema == old
     }

@@ -23,7 +23,6 @@ from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column, resolve_type, shown
 from mynode.sql.binding.privileges import access_of
-from mynode.sql.binding.type_names import for_storing
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.moving import moved
@@ -307,10 +306,10 @@ def numbered(
 
 
 def with_default(column: Column, default: ast.StoredExpression, tables: TableNames) -> Column:
-    """The column with this default. The sequence of `nextval('sequence')` is resolved now, not for each row."""
+    """The column, whose default is already stored. If that is only `nextval(…)`, the column uses the sequence."""
     name = _only_sequence(default.expression)
     if name is None or column.type not in INTEGERS:
-        return replace(column, default=for_storing(default.text), identity=None, sequence=None)
+        return replace(column, identity=None, sequence=None)
     sequence = find_sequence(name, tables)
     tables.need(USAGE, access_of(sequence, tables.catalog))
     return replace(column, default=None, identity=Identity.SERIAL, sequence=sequence.copy)

@@ -16,16 +16,17 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedColumnError,
 )
+from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
 from mynode.sql.binding.names import domain_named, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.stored_expressions import bind_check, bind_default
-from mynode.sql.binding.type_names import for_storing
+from mynode.sql.binding.stored_expressions import bind_check
 from mynode.sql.plan.declared_types import declared_types
 from mynode.sql.plan.expressions import columns_in
 from mynode.sql.schema.constraint_names import default_name, default_names
-from mynode.sql.schema.generated import check_generated
+from mynode.sql.schema.defining import for_storing, with_stored_default
+from mynode.sql.schema.generated import with_generated
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, is_stored
@@ -52,14 +53,22 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
     _refuse_twice_named(statement)
     primary_key = _primary_key(statement, ordinals)
     in_key = primary_key.columns if primary_key else ()
+    new = _new_relations(statement, schema)
     columns = tuple(
-        define_column(definition, ordinal, in_key=ordinal in in_key, ids=ids)
+        define_column(definition, ordinal, in_key=ordinal in in_key, ids=ids, new=new)
         for ordinal, definition in enumerate(statement.columns)
     )
     table = new_table(name, columns, primary_key, schema)
     for definition in statement.columns:
-        check_generated(definition, table, ids)
+        table = with_generated(table, definition, ids)
     return replace(table, checks=_checks(statement, table, ids))
+
+
+def _new_relations(statement: ast.CreateTable, schema: str) -> set[RelationKey]:
+    """The keys of the table and of its sequences, which its defaults may name."""
+    name = statement.table.name
+    numbered = [column.name for column in statement.columns if column.identity or column.type.name in _SERIAL]
+    return {relation_key(schema, each) for each in (name, *(default_name(name, [each], "seq") for each in numbered))}
 
 
 def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryNode) -> Table:
@@ -104,12 +113,13 @@ def define_check(constraint: ast.Check, table: Table, taken: Container[str | Non
     """A CHECK constraint. Without a name, it gets a default name that is not `taken`."""
     columns = ids.of_table(table, table.name)
     condition = bind_check(constraint.condition.expression, table, columns, ids)
+    text = for_storing(constraint.condition, lambda node: bind_check(node, table, columns, ids), {table.key})
     name = constraint.name
     if name is None:
         used = {column.name for column in columns_in(condition)}
         about = [constraint.column] if constraint.column is not None else list(used) if len(used) == 1 else []
         name = next(name for name in default_names(table.name, about, "check") if name not in taken)
-    return Check(name, without_table(constraint.condition.text))
+    return Check(name, without_table(text))
 
 
 def _refuse_twice_named(statement: ast.CreateTable) -> None:
@@ -124,8 +134,10 @@ def _refuse_twice_named(statement: ast.CreateTable) -> None:
             seen.add(constraint.name)
 
 
-def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, ids: ColumnIds) -> Column:
-    """A column of a table. Raises `SqlError` if its type or default is wrong."""
+def define_column(
+    definition: ast.ColumnDefinition, slot: int, *, in_key: bool, ids: ColumnIds, new: Container[RelationKey] = ()
+) -> Column:
+    """A column of a table. Raises `SqlError` if its type or default is wrong. For `new`, see `for_storing`."""
     serial = None if definition.type.arguments else _SERIAL.get(definition.type.name.lower())
     is_serial = serial is not None
     type_ = serial or resolve_column_type(definition.type)
@@ -138,23 +150,20 @@ def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, 
         raise InvalidParameterValueError(
             "identity column type must be smallint, integer, or bigint", position=definition.position
         )
-    default = None
-    if definition.default is not None:
-        bind_default(definition.default.expression, type_, definition.name, ids)
-        default = for_storing(definition.default.text)
     not_null = definition.not_null or in_key or identity is not None
-    generated = None if definition.generated is None else without_table(definition.generated.text)
-    return Column(
+    generated = None if definition.generated is None else definition.generated.text
+    column = Column(
         definition.name,
         type_,
         not_null,
         slot,
-        default,
+        None,
         identity,
         generated=generated,
         collation=definition.collation,
         domain=domain_named(definition.type),
     )
+    return column if definition.default is None else with_stored_default(column, definition.default, new)
 
 
 def _primary_key(statement: ast.CreateTable, ordinals: dict[str, int]) -> PrimaryKey | None:

@@ -28,18 +28,18 @@ from mynode.relation.roles import OWNERSHIP, USAGE
 from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.domains import checked_value
+from mynode.sql.binding.dependencies import Kind, Name, renamed
+from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
-from mynode.sql.binding.type_names import for_storing, with_type_names
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression
 from mynode.sql.schema.alter_table import plan_alter_table
+from mynode.sql.schema.defining import for_storing
 from mynode.sql.schema.indexes import change_expressions
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import STRING, tokenize
 from mynode.values.types import SqlType, Value, array_of, enum_type
 
@@ -86,9 +86,10 @@ def _with_labels(enum: UserType, labels: tuple[str, ...]) -> UserType:
 
 
 def _with_default(domain: UserType, default: ast.StoredExpression | None) -> UserType:
-    if default is not None:
-        bind_default(default.expression, domain.type, domain.name, ColumnIds())
-    return replace(domain, default=for_storing(default.text) if default else None)
+    if default is None:
+        return replace(domain, default=None)
+    text = for_storing(default, lambda node: bind_default(node, domain.type, domain.name, ColumnIds()))
+    return replace(domain, default=text)
 
 
 def _with_check(domain: UserType, check: ast.Check) -> UserType:
@@ -98,10 +99,10 @@ def _with_check(domain: UserType, check: ast.Check) -> UserType:
     if any(isinstance(node, ast.TypeName) and domain_named(node) for node in ast.walk(check.condition.expression)):
         raise FeatureNotSupportedError("a domain's condition cannot contain casts to domains", position=check.position)
     names = (f"{domain.name}_check{number or ''}" for number in count())
-    new = Check(check.name or next(name for name in names if name not in taken), for_storing(check.condition.text))
-    changed = replace(domain, checks=tuple(sorted((*domain.checks, new), key=lambda each: each.name)))
-    checked_value(Constant(None, domain.type.base), changed, ColumnIds(), check_condition)
-    return changed
+    ids = ColumnIds()
+    text = for_storing(check.condition, lambda node: check_condition(domain_scope(domain, ids), node, ids))
+    new = Check(check.name or next(name for name in names if name not in taken), text)
+    return replace(domain, checks=tuple(sorted((*domain.checks, new), key=lambda each: each.name)))
 
 
 def find_type(name: ast.TableName, tables: TableNames, *, only_domain: bool) -> tuple[Schema, UserType]:
@@ -198,11 +199,11 @@ class _Change:
         old, new = self._old.type, self._new.type
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_
 
-    def text(self, text: str, *, is_query: bool = False) -> str:
+    def text(self, text: str) -> str:
         if self._old.name == self._new.name:
             return text
-        names = {(self._schema, self._old.name): f"{quoted(self._schema)}.{quoted(self._new.name)}"}
-        return with_type_names(text, lambda name: names.get((name.schema or "", name.name)), is_query=is_query)
+        old, new = (Name(Kind.TYPE, self._schema, type_.name) for type_ in (self._old, self._new))
+        return renamed(text, {old: new}.get)
 
     def user_type(self, type_: UserType) -> UserType:
         type_ = self._new if type_.oid == self._old.oid else type_
@@ -218,7 +219,7 @@ class _Change:
 
     def view(self, view: View) -> View:
         columns = tuple(replace(column, type=self.type(column.type)) for column in view.columns)
-        return replace(view, columns=columns, query=self.text(view.query, is_query=True))
+        return replace(view, columns=columns, query=self.text(view.query))
 
 
 def _with_texts(table: Table, change: Callable[[str], str]) -> Table:
@@ -289,25 +290,6 @@ def _dependent_types(finding: _Change, catalog: Catalog) -> Iterator[tuple[str, 
         yield from ((schema.name, type_) for type_ in schema.types if finding.user_type(type_) != type_)
 
 
-def refuse_named_types(schema: Schema, catalog: Catalog) -> None:
-    """Raises `FeatureNotSupportedError` if stored text names a type of this schema, which is about to be renamed."""
-    domains = [type_ for each in catalog.schemas.values() for type_ in each.types]
-    texts = [
-        text for type_ in domains for text in (type_.default, *(check.condition for check in type_.checks)) if text
-    ]
-    for type_ in schema.types:
-        change = _Change.finding(schema.name, type_).text
-        if (
-            any(change(text) != text for text in texts)
-            or any(_with_texts(table, change) != table for table in catalog.tables.values())
-            or any(change(view.query, is_query=True) != view.query for view in catalog.views.values())
-        ):
-            raise FeatureNotSupportedError(
-                f'cannot rename schema "{schema.name}" because a definition contains a cast to its type "{type_.name}"',
-                hint="Drop the views, indexes, constraints and defaults with such casts, and create them afterwards.",
-            )
-
-
 # --- DROP ------------------------------------------------------------------------------------------------------------
 
 
@@ -327,7 +309,7 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
     columns = {
         key: [column.name for column in table.columns if any(each.column(column) != column for each in findings)]
         for key, table in catalog.tables.items()
-        if any(each.table(table) != table for each in findings)
+        if any(each.column(column) != column for each in findings for column in table.columns)
     }
     dependent = [
         *(f"type {pair[1].name}" for pair in dropped if pair not in named),
@@ -340,9 +322,8 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
     tables.cascade(dependent)
     altered = tuple(_without_columns(catalog.tables[key], names, tables) for key, names in columns.items())
     for after in (each.alteration for each in altered if each.alteration):
-        is_used = any(each.table(after.table) != after.table for each in findings)
-        if is_used or any(other.key in columns for other in after.others):
-            detail = f"a constraint, default or index of table {shown(after.table.key)} depends on {what}"
+        if any(other.key in columns for other in after.others):
+            detail = f"a foreign key of table {shown(after.table.key)} depends on {what}"
             raise still_needed(what, [detail], "Drop that first.")
     schemas = tuple(
         replace(schema, types=tuple(type_ for type_ in schema.types if (schema.name, type_) not in dropped))

@@ -21,28 +21,33 @@ from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateColumnError,
     DuplicateTableError,
-    GroupingError,
     InvalidTableDefinitionError,
     SqlSyntaxError,
     WrongObjectTypeError,
 )
+from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, RelationKey, is_temporary
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table, View, ViewColumn, ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown
+from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.type_names import for_storing
+from mynode.sql.catalog.objects import FIRST_ID
+from mynode.sql.catalog.tables import system_table
 from mynode.sql.plan.declared_types import declared_types
-from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
-from mynode.sql.plan.parts import expressions, nodes
+from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.queries import QueryPlanner
+from mynode.sql.planning.views import bind_view
+from mynode.sql.schema.defining import fixed_parts
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_query
+from mynode.sql.syntax.references import named_tables
 from mynode.values.types import has_rows
 
 _STAR: Final = re.compile(r'(?:(?:"(?:[^"]|"")*"|\w+)\s*\.\s*)?\*')
@@ -77,7 +82,7 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
             )
     uses = tuple(_use(known, tables.named[known]) for known in sorted(tables.named))
     view = View(
-        name, columns, for_storing(_written_out(statement.text, planner.stars), is_query=True), uses, schema=schema
+        name, columns, _for_storing(_written_out(statement.text, planner.stars), tables.catalog), uses, schema=schema
     )
     if replaced is not None:
         tables.need(OWNERSHIP, replaced)
@@ -87,7 +92,22 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
     return plan.CreateView(view, replaced)
 
 
-def _use(written: str, used: Table | View) -> ViewUse:
+def _for_storing(text: str, catalog: Catalog) -> str:
+    """The query as `defining` describes it. System tables get their schemas, because `uses` does not have them."""
+    tree, tables = parse_stored_query(text), TableNames(catalog)
+    with taking_notes() as notes:
+        QueryPlanner(tables, ParameterTypes({}), ColumnIds()).query(tree)
+    system = {
+        reference.table.position: rows.name
+        for reference, _ in named_tables(tree)
+        if reference.table.schema is None and (rows := system_table(reference.table, tables, ColumnIds()))
+    }
+    return edited(text, dict(fixed_parts(tree, notes)) | system)
+
+
+def _use(written: str, used: Table | View | relation.Sequence) -> ViewUse:
+    if isinstance(used, relation.Sequence):
+        return ViewUse(written, used.key, ())
     if isinstance(used, Table):
         return ViewUse(written, used.key, tuple((column.name, column.slot) for column in used.columns))
     return ViewUse(written, used.key, tuple((column.name, ordinal) for ordinal, column in enumerate(used.columns)))
@@ -124,27 +144,12 @@ def _written_out(text: str, stars: Mapping[int, Sequence[PlanColumn]]) -> str:
 
 def uses_column(view: View, table: Table, column: Column, catalog: Catalog) -> bool:
     """Whether the view uses the column, directly or through other views."""
-    tables = TableNames(catalog)
-    query = QueryPlanner(tables.in_view(view), ParameterTypes({}), ColumnIds()).query(parse_stored_query(view.query))
-    ordinal = table.columns.index(column)
-    scanned = {node.columns[ordinal] for node in nodes(query) if isinstance(node, plan.Scan) and node.table == table}
-    return any(
-        isinstance(part, ColumnValue | OuterValue) and part.column in scanned
-        for node in nodes(query)
-        for expression in expressions(node)
-        for part in walk(expression)
-    )
+    return (table.key, column.slot) in bind_view(view, catalog).columns
 
 
 def needs_key(view: View, table: Table, catalog: Catalog) -> bool:
     """Whether the view selects columns that are not in GROUP BY, which only the table's primary key allows."""
-    without_key = replace(catalog, tables={**catalog.tables, table.key: replace(table, primary_key=None)})
-    tables = TableNames(without_key).in_view(view)
-    try:
-        QueryPlanner(tables, ParameterTypes({}), ColumnIds()).query(parse_stored_query(view.query))
-    except GroupingError:
-        return True
-    return False
+    return FIRST_ID + table.id in bind_view(view, catalog).notes.keys
 
 
 def _reached(view: View, catalog: Catalog) -> set[RelationKey]:

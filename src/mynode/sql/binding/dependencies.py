@@ -1,0 +1,214 @@
+"""The definitions in a catalog, and the objects that they name.
+
+A definition is SQL text that the catalog stores: a default, a generated column, a CHECK, the expressions of an index,
+the rules of a domain, or the query of a view. Its names have their schemas (`schema.defining`):
+
+    'INV-' || nextval('public.counter'::regclass)        depends on the relation public.counter
+    state <> 'lost'::shop.state                          depends on the type shop.state
+
+So the text is the only record of its dependencies. A second list beside it could disagree with it, and older versions
+of the program could not read it. Only the tables in a view's FROM are listed (`View.uses`), because of their columns.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from enum import Enum
+from functools import lru_cache
+from typing import Final, NamedTuple, TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import pause_if_due
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
+from mynode.relation.schema import Check, Column, Index, Schema, Table, UserType, View
+from mynode.sql.binding.names import shown
+from mynode.sql.functions.object_names import read_name
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.editing import edited, parse_stored
+from mynode.sql.syntax.keywords import quoted, string_literal
+
+_KEPT_TEXTS: Final = 1_024
+
+
+class Kind(Enum):
+    """The namespaces of a schema."""
+
+    RELATION = "relation"
+    TYPE = "type"
+
+
+class Name(NamedTuple):
+    """An object that a definition can depend on. A table is also the type of its rows."""
+
+    kind: Kind
+    schema: str
+    name: str
+
+    @classmethod
+    def of(cls, key: RelationKey, kind: Kind = Kind.RELATION) -> Name:
+        """The name of the relation with this key."""
+        return cls(kind, schema_of(key), name_of(key))
+
+    @property
+    def key(self) -> RelationKey:
+        """The key of a relation with this name."""
+        return relation_key(self.schema, self.name)
+
+    def __str__(self) -> str:
+        return f"{quoted(self.schema)}.{quoted(self.name)}"
+
+
+def exists(name: Name, catalog: Catalog) -> bool:
+    """Whether the catalog has the object."""
+    if name.kind is Kind.RELATION:
+        return catalog.has_relation(name.key)
+    schema = catalog.schemas.get(name.schema)
+    return name.key in catalog.tables or (schema is not None and any(each.name == name.name for each in schema.types))
+
+
+def described(name: Name, catalog: Catalog) -> str:
+    """An existing object as messages name it: `sequence counter`."""
+    kind = name.kind.value
+    if name.kind is Kind.RELATION:
+        kinds = (("table", catalog.tables), ("view", catalog.views), ("sequence", catalog.sequences))
+        kind = next((kind for kind, relations in kinds if name.key in relations), "index")
+    return f"{kind} {shown(name.key)}"
+
+
+# --- the names in a text ----------------------------------------------------------------------------------------------
+
+
+@lru_cache(_KEPT_TEXTS)
+def _mentions(text: str) -> tuple[tuple[int, Name], ...]:
+    """The names with schemas in a stored text, each with the position of its last token."""
+    found: list[tuple[int, Name]] = []
+    for node in ast.walk(parse_stored(text)):
+        match node:
+            case ast.TypeName(name=name, schema=str() as schema, position=position):
+                found.append((position, Name(Kind.TYPE, schema, name)))
+            case ast.Cast(ast.StringLiteral(value, position), ast.TypeName("regclass", is_array=False)):
+                schema_name, relation = read_name(value) or (None, "")
+                if schema_name is not None:
+                    found.append((position, Name(Kind.RELATION, schema_name, relation)))
+    return tuple(found)
+
+
+def names_in(text: str) -> list[Name]:
+    """The objects that a stored text names with their schemas."""
+    return list(dict.fromkeys(name for _, name in _mentions(text))) if "." in text else []
+
+
+def renamed(text: str, new_name: Callable[[Name], Name | None]) -> str:
+    """The stored text with other names. `new_name` returns None to keep a name."""
+    edits = {
+        position: string_literal(str(new)) if name.kind is Kind.RELATION else str(new)
+        for position, name in (_mentions(text) if "." in text else ())
+        if (new := new_name(name)) is not None
+    }
+    return edited(text, edits)
+
+
+# --- the definitions in a catalog -------------------------------------------------------------------------------------
+
+
+class Definition(Frozen):
+    """A stored text, and where it is.
+
+    Attributes:
+        part: None for the query of a view, and for the default of a domain.
+    """
+
+    owner: Table | View | UserType
+    part: Column | Check | Index | None
+    text: str
+
+    def __str__(self) -> str:
+        """The object that has the text, as messages name it."""
+        owner = self.owner
+        if isinstance(owner, View):
+            return f"view {shown(owner.key)}"
+        of = f"table {shown(owner.key)}" if isinstance(owner, Table) else f"type {quoted(owner.name)}"
+        match self.part:
+            case Column(name=name, generated=generated):
+                return f"{'' if generated else 'default value for '}column {name} of {of}"
+            case Check(name=name):
+                return f"constraint {name} on {of}"
+            case Index(name=name):
+                return f"index {name}"
+        return f"default value for {of}"
+
+    def names(self, catalog: Catalog) -> list[Name]:
+        """The objects that it depends on, apart from the tables and views in a view's FROM."""
+        uses = self.owner.uses if isinstance(self.owner, View) else ()
+        return [*names_in(self.text), *(Name.of(use.table) for use in uses if use.table in catalog.sequences)]
+
+
+Change: TypeAlias = Callable[[Definition], str | None]
+"""Returns the new text of a definition; None removes the default, the constraint or the index."""
+
+
+def definitions(catalog: Catalog) -> list[Definition]:
+    """All definitions. Those of a domain appear once, although its columns have copies."""
+    found: list[Definition] | None = catalog.derived.get(Definition)
+    if found is None:
+        found = catalog.derived[Definition] = list(_definitions(catalog))
+    return found
+
+
+def _definitions(catalog: Catalog) -> Iterator[Definition]:
+    for schema in catalog.schemas.values():
+        for domain in schema.types:
+            yield from (Definition(domain, None, text) for text in (domain.default,) if text)
+            yield from (Definition(domain, check, check.condition) for check in domain.checks)
+    for table in catalog.tables.values():
+        pause_if_due()
+        yield from (Definition(table, each, text) for each in table.columns if (text := each.default or each.generated))
+        yield from (Definition(table, check, check.condition) for check in table.checks)
+        yield from (Definition(table, index, text) for index in table.indexes for text in index.expressions)
+    yield from (Definition(view, None, view.query) for view in catalog.views.values())
+
+
+def changed_table(table: Table, change: Change) -> Table:
+    """The table with changed definitions, including those in its copies of domains."""
+
+    def column(old: Column) -> Column:
+        return replace(
+            old,
+            default=old.default and change(Definition(table, old, old.default)),
+            generated=old.generated and change(Definition(table, old, old.generated)),
+            domain=old.domain and _changed_domain(old.domain, change),
+        )
+
+    def index(old: Index) -> Index | None:
+        texts = {text: change(Definition(table, old, text)) for text in old.expressions}
+        keys = tuple(replace(key, expression=key.expression and texts[key.expression]) for key in old.columns)
+        new = replace(old, columns=keys, condition=old.condition and texts[old.condition])
+        return None if None in texts.values() else new
+
+    return replace(
+        table,
+        columns=tuple(map(column, table.columns)),
+        checks=_changed_checks(table, change),
+        indexes=tuple(filter(None, map(index, table.indexes))),
+    )
+
+
+def changed_schema(schema: Schema, change: Change) -> Schema:
+    """The schema with changed definitions in its domains."""
+    return replace(schema, types=tuple(_changed_domain(type_, change) for type_ in schema.types))
+
+
+def _changed_domain(domain: UserType, change: Change) -> UserType:
+    return replace(
+        domain,
+        default=domain.default and change(Definition(domain, None, domain.default)),
+        checks=_changed_checks(domain, change),
+        base=domain.base and _changed_domain(domain.base, change),
+    )
+
+
+def _changed_checks(owner: Table | UserType, change: Change) -> tuple[Check, ...]:
+    texts = [(check, change(Definition(owner, check, check.condition))) for check in owner.checks]
+    return tuple(replace(check, condition=text) for check, text in texts if text is not None)

@@ -1,0 +1,121 @@
+"""Notes on what the parts of a syntax tree turned out to mean.
+
+A bound expression has lost its spelling: `a BETWEEN 1 AND 2` has become two comparisons, and `'7'::integer` a constant.
+The syntax tree has the spelling, but no types. Storing and printing a definition need both, so they bind the tree in
+`taking_notes`, and then walk it with the notes.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from copy import copy
+from typing import Final
+
+from mynode.sql.binding.scope import Source
+from mynode.sql.plan.expressions import Expression, PlanColumn
+from mynode.sql.syntax import ast
+
+
+class Notes:
+    """The meaning of nodes, by their identity: equal nodes can mean different things.
+
+    Attributes:
+        columns: the columns that the text names. A whole row names none.
+        keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
+    """
+
+    __slots__ = ("_bound", "_casts", "_join_columns", "_kept", "_sources", "_twins", "columns", "keys")
+
+    def __init__(self) -> None:
+        self._bound: dict[int, Expression] = {}
+        self._casts: defaultdict[int, list[Expression]] = defaultdict(list)
+        self._sources: dict[int, Source] = {}
+        self._join_columns: dict[int, tuple[str, ...]] = {}
+        self._twins: dict[int, object] = {}
+        self._kept: list[object] = []  # so that no id is used again
+        self.columns: set[PlanColumn] = set()
+        self.keys: set[int] = set()
+
+    def add(self, node: ast.Expression, bound: Expression) -> Expression:
+        """Note what the node means. The binder must continue with the result, a copy that no other node shares."""
+        bound = self._bound[id(node)] = copy(bound)
+        self._kept += (node, bound)
+        return bound
+
+    def add_cast(self, before: Expression, after: Expression) -> None:
+        """Note that an expression was converted to another type."""
+        self._casts[id(before)].append(after)
+        self._kept.append(before)
+
+    def add_source(self, reference: ast.TableReference, source: Source) -> None:
+        """Note the name and the columns of an item of FROM."""
+        self._sources[id(reference)] = source
+        self._kept.append(reference)
+
+    def add_join(self, join: ast.Join, names: tuple[str, ...]) -> None:
+        """Note the columns that USING or NATURAL compares."""
+        self._join_columns[id(join)] = names
+        self._kept.append(join)
+
+    def add_twin(self, node: ast.Expression, earlier: ast.Expression) -> None:
+        """Note that a sub-query is not bound, because it repeats an earlier one."""
+        for part, twin in zip(ast.walk(node), ast.walk(earlier), strict=True):
+            if part is not twin:
+                self._twins[id(part)] = twin
+        self._kept.append(node)
+
+    def _key(self, node: object) -> int:
+        while id(node) in self._twins:
+            node = self._twins[id(node)]
+        return id(node)
+
+    def bound(self, node: ast.Expression) -> Expression | None:
+        """What the node means; None if it was not bound on its own, like the ARRAY in `ARRAY[]::text[]`."""
+        return self._bound.get(id(node)) or self._bound.get(self._key(node))
+
+    def casts(self, node: ast.Expression, use: int = 0) -> list[Expression]:
+        """The node's value after each of its conversions. The operand of BETWEEN has two uses, and others have one."""
+        found: list[Expression] = []
+        value = self.bound(node)
+        while value is not None and (uses := self._casts.get(id(value))):
+            value = uses[min(use, len(uses) - 1)]
+            found.append(value)
+        return found
+
+    def source(self, reference: ast.TableReference) -> Source | None:
+        """The name and the columns of an item of FROM."""
+        return self._sources.get(self._key(reference))
+
+    def join_columns(self, join: ast.Join) -> tuple[str, ...]:
+        """The columns that USING or NATURAL compares."""
+        return self._join_columns.get(self._key(join), ())
+
+    def all_join_columns(self) -> set[str]:
+        """The columns that any USING or NATURAL compares."""
+        return {name for names in self._join_columns.values() for name in names}
+
+
+_NOTES: Final[ContextVar[Notes | None]] = ContextVar("notes of the binder", default=None)
+current_notes: Final = _NOTES.get
+"""The notes that are being taken; None for ordinary statements."""
+
+
+@contextmanager
+def taking_notes() -> Iterator[Notes]:
+    """Everything that is bound in this block is noted."""
+    notes = Notes()
+    token = _NOTES.set(notes)
+    try:
+        yield notes
+    finally:
+        _NOTES.reset(token)
+
+
+def note_columns(columns: Iterable[PlanColumn]) -> None:
+    """Note that the text names these columns, if notes are being taken."""
+    notes = current_notes()
+    if notes is not None:
+        notes.columns.update(columns)

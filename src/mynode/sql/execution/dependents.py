@@ -1,0 +1,149 @@
+"""Keeps definitions in step with the objects that they name (`binding.dependencies`).
+
+This runs after a statement has changed the catalog, and compares the catalog with the one before:
+
+| a named object | its dependents |
+|----------------|----------------|
+| was renamed    | get the new name |
+| is gone        | are dropped under CASCADE; otherwise the statement fails |
+
+Objects disappear in many ways: a sequence goes with its schema, its table, its column, its identity or its owner. One
+comparison covers them all, where a check in each statement would miss some.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from datetime import datetime
+from functools import partial
+from typing import TypeAlias
+
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog, change_view, discard, drop_relation, put_schema, put_table
+from mynode.relation.schema import Column, Table, View
+from mynode.sql import plan
+from mynode.sql.binding.dependencies import (
+    Change,
+    Definition,
+    Kind,
+    Name,
+    changed_schema,
+    changed_table,
+    definitions,
+    described,
+    exists,
+    names_in,
+    renamed,
+)
+from mynode.sql.binding.names import cascade_notices, resolve_type, shown
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.schema.defining import stored_form
+from mynode.sql.schema.views import still_needed
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.editing import edited, parse_stored
+from mynode.sql.syntax.keywords import string_literal
+from mynode.values.datetime_texts import names_now
+from mynode.values.text import parse_text
+from mynode.values.types import Category
+
+_Renaming: TypeAlias = Callable[[Name], Name | None]
+
+
+def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan, before: Catalog) -> Execute:
+    """The execution of a statement, followed by the changes of the definitions that it affects.
+
+    The execution raises `DependentObjectsError`.
+    """
+    if isinstance(node, plan.Explain) and node.options.analyze:
+        node = node.plan
+    if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess) or isinstance(node, plan.CreateTableAs):
+        return execute
+    parts = list(ast.walk(statement))
+    cascade = any(getattr(part, "cascade", False) for part in parts)
+    has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in parts)
+    only_adds = isinstance(node, plan.CreateTable | plan.CreateView | plan.CreateIndex | plan.CreateSequence)
+    named = set() if only_adds else {name for each in definitions(before) for name in each.names(before)}
+    if not named and not has_moments:
+        return execute
+    new_name = _renaming(node)
+
+    def run(context: ExecutionContext) -> Execution:
+        completion = yield from execute(context)
+        transaction = context.transaction
+        if has_moments:
+            old = {(str(each), each.text) for each in definitions(before)}
+            _apply(transaction, lambda each: each.text if (str(each), each.text) in old else _fixed(each, context.now))
+        if any(map(new_name, named)):
+            _apply(transaction, lambda each: renamed(each.text, new_name))
+        kept = {name for name in named if new_name(name) is None and exists(name, before)}
+        dropped = list(_drop_dependents(transaction, before, kept, cascade=cascade))
+        return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
+
+    return run
+
+
+def _renaming(node: plan.Plan) -> _Renaming:
+    """A function that returns the new name of an object that the plan renames."""
+    if isinstance(node, plan.RenameSchema):
+        old, new = node.schema.name, node.new_name
+        return lambda name: name._replace(schema=new) if name.schema == old else None
+    moves = zip(node.before, node.after, strict=True) if isinstance(node, plan.Move) else ()
+    return {
+        Name.of(old.key, kind): Name.of(new.key, kind)
+        for old, new in moves
+        for kind in (Kind.RELATION, Kind.TYPE)
+        if old.key != new.key and (kind is Kind.RELATION or isinstance(old, Table))
+    }.get
+
+
+def _fixed(definition: Definition, now: datetime) -> str:
+    """The text with values in place of constants such as `'today'::date`."""
+    edits: dict[int, str] = {}
+    for node in ast.walk(parse_stored(definition.text)):
+        match node:
+            case ast.Cast(ast.StringLiteral(text, position), name) if names_now(text) and name.schema is None:
+                type_ = resolve_type(name).base
+                if type_.category is Category.TIME:
+                    edits[position] = string_literal(stored_form(parse_text(text, type_, now)))
+    return edited(definition.text, edits)
+
+
+def _drop_dependents(transaction: Transaction, before: Catalog, named: set[Name], *, cascade: bool) -> Iterator[str]:
+    """Drop the definitions that name an object that is gone, and then their dependents. Yields their descriptions."""
+    while named:
+        catalog = Catalog.load(transaction)
+        gone = {name for name in named if not exists(name, catalog)}
+        broken = [(each, name) for each in definitions(catalog) for name in each.names(before) if name in gone]
+        if not broken:
+            return
+        details = list(dict.fromkeys(f"{each} depends on {described(name, before)}" for each, name in broken))
+        if not cascade:
+            raise still_needed(described(broken[0][1], before), details)
+        if any(isinstance(each.part, Column) and each.part.generated for each, _ in broken):
+            raise still_needed(described(broken[0][1], before), details, "Drop the generated column first.")
+        views = [each.owner.key for each, _ in broken if isinstance(each.owner, View)]
+        views += [view.key for view in catalog.views_on(views)]
+        for key in views:
+            drop_relation(transaction, key)
+        _apply(transaction, partial(_unless_naming, gone))
+        yield from dict.fromkeys((*(str(each) for each, _ in broken), *(f"view {shown(key)}" for key in views)))
+
+
+def _unless_naming(gone: set[Name], definition: Definition) -> str | None:
+    return definition.text if gone.isdisjoint(names_in(definition.text)) else None
+
+
+def _apply(transaction: Transaction, change: Change) -> None:
+    """Write the records whose definitions change."""
+    catalog = Catalog.load(transaction)
+    for schema in catalog.schemas.values():
+        if (new_schema := changed_schema(schema, change)) != schema:
+            put_schema(transaction, new_schema)
+    for table in catalog.tables.values():
+        if (new_table := changed_table(table, change)) != table:
+            put_table(transaction, new_table)
+            discard(transaction, table, new_table)
+    for view in catalog.views.values():
+        if (query := change(Definition(view, None, view.query))) and query != view.query:
+            change_view(transaction, replace(view, query=query))
