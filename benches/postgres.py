@@ -26,6 +26,7 @@ import mynode.trio
 from mynode.postgres import formats, replies
 from mynode.postgres.requests import RequestReader
 from mynode.testing.cluster import real_cluster
+from mynode.values.types import INTEGER
 
 NODES: Final = int(sys.argv[1]) if sys.argv[1:] else 3
 SECONDS: Final = int(sys.argv[2]) if sys.argv[2:] else 5
@@ -42,7 +43,7 @@ def codec_us() -> float:
     def request() -> None:
         reader.feed(data)
         list(reader.requests())
-        replies.row([formats.text_of(formats.parameter(b"42", 23, is_binary=False))])
+        replies.row([formats.text_of(formats.decoder(INTEGER, 0)(b"42"))])
         replies.command_complete("SELECT 1")
 
     return min(timeit.repeat(request, number=1_000)) * 1_000

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from datetime import UTC, date, datetime
 from decimal import Decimal
+from enum import Enum
 from functools import partial
 from ipaddress import ip_interface
 from pathlib import Path
@@ -23,6 +24,7 @@ import psycopg
 import pytest
 import trio
 import trio.testing
+from psycopg.types.enum import EnumInfo, register_enum
 
 from mynode.base.limits import MAX_APPEND_BYTES
 from mynode.embedded import open_embedded
@@ -601,3 +603,38 @@ async def test_a_stopping_server_answers_what_it_has_read_and_says_why_it_closes
         await server.stop()
         received = b"".join([data async for data in client])
     assert re.fullmatch(rb"C....CREATE TABLE\0Z....IE....SFATAL\0.*C57P01\0.*", received, re.DOTALL)
+
+
+async def test_asyncpg_passes_empty_lists_enums_and_rows(url: str) -> None:
+    async def work() -> None:
+        connection = await asyncpg.connect(url)
+        await connection.execute("CREATE TYPE mood AS ENUM ('calm', 'wild'); CREATE TABLE t (a mood, b mood[])")
+        insert = "INSERT INTO t VALUES ($1, $2) RETURNING b, t"
+        assert tuple(await connection.fetchrow(insert, "calm", ["wild", None])) == (
+            ["wild", None],
+            ("calm", ["wild", None]),
+        )
+        await connection.copy_records_to_table("t", records=[("wild", [])])
+        assert await connection.fetchval("SELECT b FROM t WHERE a = ANY ($1)", ["wild"]) == []
+        assert await connection.fetchval("SELECT count(*) FROM t WHERE 1 = ANY ($1)", []) == 0
+        await connection.execute("ALTER TYPE mood ADD VALUE 'glad'")
+        assert await connection.fetchval(insert, "glad", ["glad"]) == ["glad"]
+        assert await connection.fetchval("SELECT ARRAY[ROW(1, 'a', NULL::date)]") == [(1, "a", None)]
+        await connection.close()
+
+    await in_thread(lambda: asyncio.run(work()))
+
+
+@pytest.mark.parametrize("binary", [False, True])
+async def test_psycopg_adapts_a_registered_enum(url: str, binary: bool) -> None:
+    mood = Enum("Mood", "calm wild")
+
+    def work() -> None:
+        with psycopg.connect(url, autocommit=True) as connection:
+            connection.execute("CREATE TYPE mood AS ENUM ('calm', 'wild'); CREATE TABLE t (a mood, b mood[])")
+            register_enum(EnumInfo.fetch(connection, "mood"), connection, mood)
+            row, marks = (mood.calm, [mood.wild]), "%b, %b" if binary else "%t, %t"
+            for sql in (f"SELECT {marks}", f"INSERT INTO t VALUES ({marks}) RETURNING *"):
+                assert connection.execute(sql, row, binary=binary).fetchall() == [row]
+
+    await in_thread(work)

@@ -13,18 +13,19 @@
 | time with time zone       | the same, then 4: seconds west of UTC                                              |
 | interval                  | 8: microseconds; 4: days; 4: months                                                |
 | uuid                      | 16                                                                                 |
-| arrays                    | see below                                                                          |
+| arrays, rows              | see below                                                                          |
 
 Example of numeric: -12345.67 has the digits 1, 2345 and 6700. The first counts 10,000 ** 1, so the weight is 1; the
 sign is 0x4000 and the scale 2: 0003 0001 4000 0002 0001 0929 1A2C.
 
 An array begins with 4-byte numbers: the number of dimensions, whether there are NULLs, the oid of the element type, and
 the length and first subscript of each dimension. Then each element follows as its length (-1 for NULL) and its bytes.
+A row begins with the number of its entries. Each entry is like an element, but follows the oid of its type.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from math import prod
@@ -39,6 +40,7 @@ from mynode.base.sql_errors import (
 from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, first_number
 from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, since_midnight, with_offset
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval
+from mynode.values.records import Record
 from mynode.values.time_zones import MAX_ZONE_HOURS
 from mynode.values.types import Value
 
@@ -283,8 +285,10 @@ def decode_array(decode: Callable[[bytes], Value]) -> Callable[[bytes], Value]:
 
 def _shaped(flat: list[Any], sizes: list[int]) -> Value:
     """Splits the elements of all dimensions into arrays of these lengths, beginning with the innermost ones."""
-    if any(size <= 0 for size in sizes) or len(flat) != (prod(sizes) if sizes else 0):
+    if any(size < 0 for size in sizes) or len(flat) != (prod(sizes) if sizes else 0):
         return _wrong_size()
+    if not flat:
+        return ()
     for size in reversed(sizes[1:]):
         flat = [tuple(flat[start : start + size]) for start in range(0, len(flat), size)]
     return tuple(flat)
@@ -292,3 +296,19 @@ def _shaped(flat: list[Any], sizes: list[int]) -> Value:
 
 def _wrong_size() -> Value:
     raise InvalidBinaryRepresentationError("the number of array elements does not match the dimensions")
+
+
+# --- rows ------------------------------------------------------------------------------------------------------------
+
+
+def encode_record(entries: Sequence[tuple[int, Callable[[Any], bytes]]]) -> Callable[[Record], bytes]:
+    """The encoder for rows whose entries have these type oids and encoders."""
+
+    def encode_all(record: Record) -> bytes:
+        parts = [_INT32.pack(len(entries))]
+        for (oid, encode), value in zip(entries, record.values, strict=True):
+            data = b"" if value is None else encode(value)
+            parts += (encode_oid(oid), _INT32.pack(_NULL_LENGTH if value is None else len(data)), data)
+        return b"".join(parts)
+
+    return encode_all

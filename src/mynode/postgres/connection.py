@@ -33,7 +33,7 @@ from mynode.base.sql_errors import (
 from mynode.postgres import replies
 from mynode.postgres.copying import Copying, is_copy
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import decoder, oid_of, spread, type_name_of
+from mynode.postgres.formats import decoder, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.portals import Portal, Portals, Statement
@@ -62,6 +62,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import locate_statements
+from mynode.values.types import TEXT, UNKNOWN, type_of_oid
 
 log = structlog.get_logger(__name__)
 
@@ -284,11 +285,11 @@ class PostgresConnection:
             await self._runner.settle()
             declared_names = [type_name_of(oid) for oid in statement.declared]
             reply = await self._session.describe(statement.sql, declared_names)
-            inferred = [oid_of(name) for name in reply.parameter_types or ()]
+            statement.inferred = tuple(TEXT if type_ is UNKNOWN else type_ for type_ in reply.parameter_types or ())
             declared = statement.declared
             oids = [
-                declared[index] if index < len(declared) and declared[index] else oid
-                for index, oid in enumerate(inferred)
+                declared[index] if index < len(declared) and declared[index] else type_.oid
+                for index, type_ in enumerate(statement.inferred)
             ]
             statement.used = len(oids)
             statement.description = (*oids, *declared[len(oids) :]), tuple(reply.columns or ())
@@ -322,13 +323,18 @@ class PostgresConnection:
             spread(request.result_formats, len(statement.description[1]), "result")
         oids = statement.declared
         has_more = bool(oids) and f"${len(oids)}" not in statement.sql
-        if has_more or (any(formats) and (len(oids) < len(formats) or not all(oids))):
+        if has_more or (any(formats) and (len(oids) < len(formats) or not all(map(type_of_oid, oids)))):
             oids, _ = statement.description or await self._description(statement)
         if any(formats) and len(oids) != len(formats):
             raise ParameterCountError(
                 f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"
             )
-        return list(map(decoder, chain(oids, repeat(0)), formats))
+        return [
+            decoder(type_of_oid(oid) or (inferred if format_ else UNKNOWN), format_)
+            for oid, inferred, format_ in zip(
+                chain(oids, repeat(0)), chain(statement.inferred, repeat(UNKNOWN)), formats, strict=False
+            )
+        ]
 
     async def _describe(self, name: str, *, is_portal: bool) -> None:
         if not is_portal:

@@ -22,7 +22,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.postgres import replies
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import oid_of, parameter, shape, type_name_of
+from mynode.postgres.formats import decoder, shape
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
 from mynode.postgres.session import PostgresSession, StatementFailed
@@ -161,7 +161,7 @@ class _Insert:
         self._table = "" if copy.table is None else copy.table.name
         self._names = [column.name for column in columns]
         self._reader = reader_for(copy.options, self._names)
-        self._oids = [oid_of(column.type_name) for column in columns]
+        self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
         self._sql = insert_of(copy, columns)
         self._waiting: deque[tuple[Row, int]] = deque()
@@ -205,8 +205,8 @@ class _Insert:
             return fields
         return tuple(
             [
-                parameter(field, oid, is_binary=True) if isinstance(field, bytes) else None
-                for field, oid in zip(fields, self._oids, strict=True)
+                decoder(type_, 1)(field) if isinstance(field, bytes) else None
+                for field, type_ in zip(fields, self._types, strict=True)
             ]
         )
 
@@ -227,11 +227,11 @@ class _Insert:
 
     def _column_at_fault(self, row: Row) -> str:
         """If a text is not a valid value for its column, the column's name and the text, for the error's context."""
-        for name, oid, field in zip(self._names, self._oids, row, strict=True):
+        for name, type_, field in zip(self._names, self._types, row, strict=True):
             if not isinstance(field, str):
                 continue
             try:
-                parameter(field.encode(), oid, is_binary=False)
+                decoder(type_, 0)(field.encode())
             except SqlError:
                 return f', column {name}: "{field[:_LONGEST_SHOWN]}"'
         return ""
@@ -258,7 +258,8 @@ def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     if not copy.condition:
         return f"VALUES ({', '.join(f'${number}' for number in range(1, len(columns) + 1))})"
     values = ", ".join(
-        f"${number}::{type_name_of(oid_of(column.type_name))}" for number, column in enumerate(columns, 1)
+        f"${number}::{column.sql_type.base.name if column.type is None else 'text'}"
+        for number, column in enumerate(columns, 1)
     )
     names = ", ".join(always_quoted(column.name) for column in columns)
     row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import uuid
 from collections.abc import Callable, Sequence
-from functools import cache, lru_cache, partial
+from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ProtocolViolationError
@@ -17,9 +18,11 @@ from mynode.base.sql_errors import (
 )
 from mynode.postgres import binary, replies
 from mynode.postgres.replies import WireColumn
+from mynode.relation.catalog import FIRST_OID
 from mynode.session.api import ColumnInfo, TypeNames
 from mynode.values.inet import Inet
 from mynode.values.reals import shortest
+from mynode.values.records import Record
 from mynode.values.text import format_text, formatter, parse_text
 from mynode.values.types import (
     BOOLEAN,
@@ -36,6 +39,7 @@ from mynode.values.types import (
     NUMERIC,
     OID,
     REAL,
+    RECORD,
     REGISTERED,
     TEXT,
     TEXTS,
@@ -47,15 +51,17 @@ from mynode.values.types import (
     UUID,
     VARCHAR,
     VOID,
+    Category,
+    ObjectId,
     SqlType,
     Value,
-    type_from_text,
     type_of_oid,
 )
 
 Encode: TypeAlias = Callable[[Any], bytes]
 UNKNOWN_OID: Final = UNKNOWN.oid
 _KEPT_SHAPES: Final = 256
+_NOT_BOUND: Final = frozenset((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in TEXTS)))
 
 
 class _Binary(Frozen):
@@ -127,14 +133,45 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
 }
 
 
-@cache
+@lru_cache(_KEPT_SHAPES)
 def _binary(type_: SqlType) -> _Binary:
     if type_ in REGISTERED:
-        return _Binary(lambda value: binary.encode_oid(int(value)), binary.decode_oid)
+        return _Binary(_encode_object, binary.decode_oid)
+    if type_.category is Category.ENUM:
+        return _TEXT_BINARY
+    if type_.fields:
+        entries = [(entry.oid, _binary(entry.base).encode) for _, entry in type_.fields]
+        encode = binary.encode_record(entries)
+        return _Binary(lambda value: encode(_record(value, type_)), _refuse_record)
     if type_.element is None:
         return _BINARY[type_]
     element = _binary(type_.element.base)
     return _Binary(binary.encode_array(type_.element.oid, element.encode), binary.decode_array(element.decode))
+
+
+def _encode_object(value: ObjectId | str) -> bytes:
+    if isinstance(value, str):
+        raise FeatureNotSupportedError("a write cannot return names of objects in binary", hint="Cast them to oid.")
+    return binary.encode_oid(value.oid)
+
+
+_ENTRY: Final = re.compile(r'[(,](?:"((?:[^"]|"")*+)"|([^,)]++))?')
+_DOUBLED: Final = re.compile(r'(["\\])\1')
+
+
+def _record(value: Record | str, type_: SqlType) -> Record:
+    """The row value. The stored outcome of a write has only its text."""
+    if isinstance(value, Record):
+        return value
+    entries: list[Any] = []
+    for found, (_, entry) in zip(_ENTRY.finditer(value), type_.fields, strict=True):
+        text = found[2] if found[1] is None else _DOUBLED.sub(r"\1", found[1])
+        entries.append(text if text is None or entry.fields or entry is UNKNOWN else parse_text(text, entry.base))
+    return Record(tuple(name for name, _ in type_.fields), tuple(entries))
+
+
+def _refuse_record(_: bytes) -> Value:
+    raise FeatureNotSupportedError("row values cannot be sent in binary", hint="Send each entry as a parameter.")
 
 
 # --- results ---------------------------------------------------------------------------------------------------------
@@ -154,12 +191,6 @@ def _text_encoder(type_: SqlType) -> Encode:
     return text_of if write is format_text else lambda value: write(value).encode()
 
 
-@cache
-def _column_type(type_name: str) -> SqlType:
-    """The type that clients see. Row values and arrays of them are texts."""
-    return type_from_text(type_name) or TEXT
-
-
 def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes, Sequence[Encode]]:
     """The message that describes the columns of a result, and the encoder for each of them.
 
@@ -176,7 +207,7 @@ def _shape(columns: tuple[ColumnInfo, ...], formats: tuple[int, ...]) -> tuple[b
     described: list[WireColumn] = []
     encoders: list[Encode] = []
     for column, each in zip(columns, spread(formats, len(columns), "result"), strict=True):
-        type_ = _column_type(column.type_name)
+        type_ = column.sql_type
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, is_binary=bool(each)))
         is_text = not each or type_ is TEXT
         encoders.append(_text_encoder(type_) if is_text else _binary(type_.base).encode)
@@ -196,57 +227,41 @@ def spread(formats: Sequence[int], count: int, what: str) -> Sequence[int]:
 
 
 def type_name_of(oid: int) -> str | None:
-    """The name of the type with this oid; None for 0, which lets the statement decide.
+    """What the session calls the type with this oid (see `TypeNames`); None for 0, which lets the statement decide.
 
-    Raises `FeatureNotSupportedError` if MyNode has no such type.
+    Raises `FeatureNotSupportedError` for a built-in type of PostgreSQL that MyNode does not have.
     """
     if oid in (0, UNKNOWN_OID):
         return None
-    return _known_type(oid).name
-
-
-@lru_cache(PLAN_CACHE_ENTRIES)
-def bound_types(oids: tuple[int, ...]) -> TypeNames:
-    """The names of the types that parameters are bound to; none for texts, which can stand for a value of any type."""
-    found = tuple([None if type_of_oid(oid) in (None, UNKNOWN, *TEXTS) else type_name_of(oid) for oid in oids])
-    return found if any(found) else ()
-
-
-def oid_of(type_name: str) -> int:
-    """The oid of the type with this name."""
-    return _column_type(type_name).oid
-
-
-def parameter(data: bytes | None, oid: int, *, is_binary: bool) -> Value:
-    """The value of a parameter. Raises an `SqlError` if it is invalid.
-
-    The text of a parameter with an unknown type stays text, because the statement determines its type.
-    """
-    if data is None:
-        return None
-    type_ = _known_type(oid or UNKNOWN_OID)
-    if is_binary:
-        return _binary(type_).decode(data)
-    text = _decode_text(data)
-    return text if type_ in _AS_THEY_ARE else parse_text(text, type_)
-
-
-_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, VOID)
-"""The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""
-
-
-def _known_type(oid: int) -> SqlType:
+    if oid >= FIRST_OID:
+        return str(oid)
     found = type_of_oid(oid)
     if found is None:
         raise FeatureNotSupportedError(
             f"parameters of the type with oid {oid} are not supported", hint="Send it as text, with type 0."
         )
-    return found
+    return found.name
 
 
 @lru_cache(PLAN_CACHE_ENTRIES)
-def decoder(oid: int, format_: int) -> Callable[[bytes], Value]:
-    """Like `parameter`, for many values that are not NULL. The format is 0 for text and 1 for binary."""
-    if format_ and (type_ := type_of_oid(oid)) is not None and type_ in _BINARY:
-        return _BINARY[type_].decode
-    return partial(parameter, oid=oid, is_binary=bool(format_))
+def bound_types(oids: tuple[int, ...]) -> TypeNames:
+    """The names of the types that parameters are bound to; none for texts, which can stand for a value of any type."""
+    found = tuple([None if oid in _NOT_BOUND else type_name_of(oid) for oid in oids])
+    return found if any(found) else ()
+
+
+@lru_cache(PLAN_CACHE_ENTRIES)
+def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
+    """What reads a value of this type that is not NULL, in the format 0 (text) or 1 (binary). It raises an `SqlError`.
+
+    The text of a parameter with an unknown type stays text, because the statement determines its type.
+    """
+    if format_:
+        return _binary(type_.base).decode
+    if type_.base in _AS_THEY_ARE:
+        return _decode_text
+    return lambda data: parse_text(_decode_text(data), type_.base)
+
+
+_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN)
+"""The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""

@@ -20,19 +20,26 @@ from __future__ import annotations
 import re
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property, lru_cache
 from typing import Final
 
 from msgspec import Struct, field
 
-from mynode.base.errors import MyNodeError, OperationRefusedError, OutcomeUnknownError, QueryMemoryError
+from mynode.base.errors import (
+    MyNodeError,
+    OperationRefusedError,
+    OutcomeUnknownError,
+    QueryMemoryError,
+    ShuttingDownError,
+)
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import Encode, bound_types, shape
 from mynode.postgres.kept_memory import ENTRY_BYTES
-from mynode.postgres.session import PostgresSession, first_word
+from mynode.postgres.session import PostgresSession, StatementFailed, first_word
 from mynode.session.api import (
     ColumnInfo,
     Completion,
@@ -45,6 +52,7 @@ from mynode.session.api import (
 )
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
+from mynode.values.types import SqlType, type_from_text
 
 AHEAD_AT_MOST: Final = SESSION_INBOX
 """With more, the session would refuse statements."""
@@ -62,6 +70,7 @@ class Statement:
         declared: the oids of the types that the client has declared for the parameters; 0 where the server decides.
         description: the type oids of all parameters, and the columns, after the session was asked for them.
         used: how many of these parameters the statement has. A client can declare more, and then sends values for them.
+        inferred: the types of these, as the session has described them.
         known_columns: the columns that were last described to the client. Drivers remember them.
     """
 
@@ -69,6 +78,7 @@ class Statement:
     declared: tuple[int, ...] = ()
     description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
     used: int | None = None
+    inferred: tuple[SqlType, ...] = ()
     known_columns: tuple[ColumnInfo, ...] = ()
     layout: object = None
     decoders: Sequence[Callable[[bytes], Value]] = ()
@@ -229,6 +239,8 @@ class Portals:
         sent = waiting_bytes = 0
         while True:
             reply = await self._session.next_reply()
+            if reply.is_final and reply.columns and not self._session.is_in_transaction and _lacks_types(reply.columns):
+                reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
             for row in self._encoded(portal, reply, is_simple=is_simple):
                 if max_rows and sent == max_rows:
                     portal.rows.append(row)
@@ -251,10 +263,21 @@ class Portals:
                 )
             await self._exchange.flush_if_large()
 
+    async def _with_types(self, statement: Statement, columns: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:
+        """The columns of a write outside a transaction, with the types that its stored outcome only names.
+
+        The write is committed, so this must not fail. If the types cannot be found, the values are described as texts.
+        """
+        described = statement.known_columns
+        if not described:
+            with suppress(StatementFailed, ShuttingDownError):
+                described = (await self._session.describe(statement.sql, statement.parameter_types)).columns or ()
+        return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns
+
     def _encoded(self, portal: Portal, reply: StatementReply, *, is_simple: bool) -> list[bytes]:
         """The messages for the rows of a reply. An error here must not make a committed write look rolled back."""
         try:
-            if reply.rows and reply.columns is None and portal.tells_columns:  # `SELECT FROM t` has no columns.
+            if reply.columns is None and portal.tells_columns and (reply.rows or _is_query(portal, reply)):
                 portal.tells_columns = False
                 self._exchange.replies += replies.columns([])
             elif reply.columns is not None or (reply.is_final and portal.tells_columns):
@@ -282,6 +305,20 @@ class Portals:
         portal.statement.known_columns = columns
         if columns or not is_simple:
             portal.encoders = self.tell_columns(columns, portal.formats)
+
+
+def _is_query(portal: Portal, reply: StatementReply) -> bool:
+    """Whether the statement has a result, even if it has neither columns nor rows, like `SELECT FROM t`."""
+    return (
+        reply.completion is not None
+        and reply.completion.tag == "SELECT 0"
+        and first_word(portal.statement.sql) == "SELECT"
+    )
+
+
+@lru_cache(64)
+def _lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
+    return any(column.type is None and type_from_text(column.type_name) is None for column in columns)
 
 
 def _without_portal(completion: Completion) -> Completion:

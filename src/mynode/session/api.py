@@ -14,7 +14,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.plan.result import ColumnInfo as ColumnInfo
 from mynode.sql.plan.result import Completion as Completion
 from mynode.sql.plan.result import Notice as Notice
-from mynode.values.types import TEXT, TEXTS, SqlType, type_from_text
+from mynode.values.types import TEXT, TEXTS, SqlType
 from mynode.values.types import Row as Row
 from mynode.values.types import Value as Value
 
@@ -34,6 +34,7 @@ class Portal(Frozen):
 
 
 TypeNames: TypeAlias = tuple[str | None, ...]
+"""The types of parameters: the name of a built-in type, the oid of any other in digits, or None."""
 
 
 class StatementRequest(Frozen):
@@ -90,9 +91,9 @@ def check_columns(known: tuple[ColumnInfo, ...], columns: tuple[ColumnInfo, ...]
         raise FeatureNotSupportedError(RESULT_CHANGED, hint="The schema has changed. Prepare the statement again.")
 
 
-def _as_read(column: ColumnInfo) -> tuple[str, SqlType]:
-    type_ = (type_from_text(column.type_name) or TEXT).base
-    return column.name, TEXT if type_ in TEXTS else type_
+def _as_read(column: ColumnInfo) -> tuple[str, int]:
+    type_ = column.sql_type.base
+    return column.name, (TEXT if type_ in TEXTS else type_).oid
 
 
 class CancelRequest(Frozen):
@@ -182,7 +183,7 @@ class StatementReply(Frozen):
     transaction: TransactionStatus | None = None
     state: bytes | None = None
     timeout_ms: int | None = None
-    parameter_types: tuple[str, ...] | None = None
+    parameter_types: tuple[SqlType, ...] | None = None
     reported: Mapping[str, str] | None = None
 
     @property

@@ -41,7 +41,7 @@ from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.syntax import ast
-from mynode.values.types import python_types
+from mynode.values.types import SqlType, python_types
 
 
 class Runner:
@@ -133,7 +133,7 @@ class Runner:
         if not isinstance(parsed.control, ast.TransactionControl):  # drivers prepare the ROLLBACK of a failed block
             self.standing.check_usable()
         columns: tuple[ColumnInfo, ...] = ()
-        types: tuple[str, ...] = ()
+        types: tuple[SqlType, ...] = ()
         if parsed.control is None:
             source = yield from self.source()
             types, columns = self._engine.describe(parsed, source, declared)

@@ -194,7 +194,7 @@ class SqlEngine:
                 self._prepared.put(key, len(parsed.text), prepared)
                 return prepared
             parsed = self._parse_exactly(parsed)
-        declared_types = types_by_number(declared) if declared else {}
+        declared_types = types_by_number(declared, catalog) if declared else {}
 
         def plan_with(types: DeclaredTypes) -> _Planned:
             return self._plan(parsed, catalog, {**types, **declared_types}, tree)
@@ -248,16 +248,17 @@ class SqlEngine:
 
     def describe(
         self, parsed: ParsedStatement, source: ReadView | Transaction, declared: Sequence[str | None]
-    ) -> tuple[tuple[str, ...], tuple[ColumnInfo, ...]]:
-        """The names of the types of the statement's parameters, and its columns. Raises an `SqlError` if it is invalid.
+    ) -> tuple[tuple[SqlType, ...], tuple[ColumnInfo, ...]]:
+        """The types of the statement's parameters, and its columns. Raises an `SqlError` if it is invalid.
 
         Args:
             declared: the types that the client has declared for the first parameters.
         """
         parsed = self._parse_exactly(parsed)
         with _errors_depend_on_catalog(source):
-            planned = self._plan(parsed, self.catalog(source), types_by_number(declared), _tree_of(source))
-        return tuple(type_.name for type_ in planned.parameter_types), planned.columns
+            catalog = self.catalog(source)
+            planned = self._plan(parsed, catalog, types_by_number(declared, catalog), _tree_of(source))
+        return planned.parameter_types, planned.columns
 
     def check_prepared(self, parsed: ParsedStatement, source: ReadView | Transaction) -> None:
         """Check the statement of a PREPARE. Raises an `SqlError` if it is invalid."""
@@ -467,9 +468,7 @@ def _result_columns(node: plan.Plan) -> tuple[ColumnInfo, ...]:
     match node:
         case plan.Select():
             types = types_of_columns(node.input)
-            return tuple(
-                map(ColumnInfo, (column.name for column in node.input.columns), (type_.name for type_ in types))
-            )
+            return tuple(map(ColumnInfo.of, (column.name for column in node.input.columns), types))
         case plan.Insert() | plan.Update() | plan.Delete():
             return () if node.returning is None else _column_infos(node.returning.columns)
         case plan.WithChanges(statement=statement):
@@ -482,7 +481,7 @@ def _result_columns(node: plan.Plan) -> tuple[ColumnInfo, ...]:
 
 
 def _column_infos(columns: Iterable[PlanColumn]) -> tuple[ColumnInfo, ...]:
-    return tuple(ColumnInfo(column.name, column.type.name) for column in with_pauses(columns))
+    return tuple(ColumnInfo.of(column.name, column.type) for column in with_pauses(columns))
 
 
 # --- run --------------------------------------------------------------------------------------------------------------

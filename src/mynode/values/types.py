@@ -340,7 +340,9 @@ _VARCHAR: Final = frozenset(("VARCHAR", "CHARACTER VARYING", "CHAR VARYING"))
 _CHAR: Final = frozenset(("CHAR", "CHARACTER"))
 TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))
 """All names that `type_named` accepts."""
-_TEXT_FORM: Final = re.compile(r'([A-Z0-9" ]+?)(?:\((\d+(?:,\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII)
+_TEXT_FORM: Final = re.compile(
+    r'(_?[A-Z0-9" ]+?)(?:\((\d+(?:,\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII
+)
 
 
 def type_named(name: str, arguments: tuple[int, ...] = ()) -> SqlType | None:
@@ -360,6 +362,10 @@ def type_named(name: str, arguments: tuple[int, ...] = ()) -> SqlType | None:
         return _of_length(BPCHAR, "character", arguments or (1,))
     if name.startswith("INTERVAL") and (arguments or name != "INTERVAL"):
         return _interval(name.removeprefix("INTERVAL").strip(), arguments)
+    if name.startswith("_") and (element := type_named(name[1:].replace("_", ""), arguments)) is not None:
+        return array_of(element)  # `_int4` is the name of `integer[]` in `pg_type`.
+    if name == "BPCHAR" and arguments:
+        return _of_length(BPCHAR, "character", arguments)
     type_ = _BY_NAME.get(name)
     if not arguments or type_ is None:
         return type_

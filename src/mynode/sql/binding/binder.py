@@ -85,7 +85,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import BOOLEAN, OID, RECORD, TEXT, UNKNOWN, SqlType
+from mynode.values.types import BOOLEAN, OID, RECORD, REGTYPE, TEXT, UNKNOWN, ObjectId, SqlType
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
@@ -490,7 +490,8 @@ class Binder:
             case "grouping":
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:
-                return Constant(str(self.bind(node.arguments[0]).type), TEXT)
+                type_ = self.bind(node.arguments[0]).type
+                return Constant(ObjectId(type_.oid, str(type_)), REGTYPE)
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             return self._cast(ast.Cast(node.arguments[0], ast.TypeName(node.name, (), node.position), node.position))
         call = self.plain_call(node)

@@ -10,6 +10,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
+from mynode.relation.catalog import Catalog
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
 from mynode.values.datetimes import in_utc
@@ -24,6 +25,7 @@ from mynode.values.types import (
     SqlType,
     Value,
     WideInteger,
+    array_of,
     python_types,
     type_from_text,
     type_of_python,
@@ -60,10 +62,24 @@ class ParameterTypes:
         return tuple(self._types.get(number, UNKNOWN) for number in range(1, self.count + 1))
 
 
-def types_by_number(names: Sequence[str | None]) -> dict[int, SqlType]:
-    """The named types by parameter number. Names that are None or unknown are left out."""
-    named = ((number, type_from_text(name)) for number, name in enumerate(names, 1) if name is not None)
+def types_by_number(names: Sequence[str | None], catalog: Catalog) -> dict[int, SqlType]:
+    """The types with these names or oids, by parameter number. Those that are None or unknown are left out."""
+    named = (
+        (number, _user_type(int(name), catalog) if name.isdecimal() else type_from_text(name))
+        for number, name in enumerate(names, 1)
+        if name is not None
+    )
     return {number: type_ for number, type_ in named if type_ is not None}
+
+
+def _user_type(oid: int, catalog: Catalog) -> SqlType | None:
+    """The type with this oid, or the underlying type of the domain with it."""
+    for own in (own for schema in catalog.schemas.values() for own in schema.types):
+        if oid == own.oid:
+            return own.type.base
+        if oid == own.type.array_oid:
+            return array_of(own.type.base)
+    return None
 
 
 def types_by_value(inferred: Sequence[SqlType], value_types: ValueTypes) -> dict[int, SqlType]:

@@ -10,13 +10,13 @@ from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.system_tables import PG_CATALOG
-from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, type_facts, type_rows
+from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, pseudo_type_rows, type_facts, type_rows
 from mynode.sql.catalog.user_types import label_rows, user_type_rows
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.registry import AGGREGATES, FUNCTIONS
 from mynode.values.arrays import Vector
-from mynode.values.types import ANY, ARRAYS, Row, SqlType
+from mynode.values.types import ANY, ARRAYS, ObjectId, Row, SqlType
 
 HEAP: Final = 2
 BTREE: Final = 403
@@ -66,6 +66,7 @@ def operator_class(type_: SqlType, declared: str | None) -> int:
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:
     yield from ((*row, _CATALOG, OWNER, "b", True, ",", -1, 0, False, None, None) for row in type_rows())
+    yield from ((*row, _CATALOG, OWNER, "p", True, ",", -1, 0, False, None, None) for row in pseudo_type_rows())
     yield from user_type_rows(objects)
 
 
@@ -125,7 +126,10 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         lambda objects: ((*row, _CATALOG, OWNER, 12, 1.0, "s") for row in _functions(objects)),
     ),
     "pg_catalog.pg_am": Filling(
-        "oid amname amhandler amtype", always((HEAP, "heap", 3, "t"), (BTREE, "btree", 330, "i"))
+        "oid amname amhandler amtype",
+        always(
+            (HEAP, "heap", ObjectId(3, "heap_tableam_handler"), "t"), (BTREE, "btree", ObjectId(330, "bthandler"), "i")
+        ),
     ),
     "pg_catalog.pg_opclass": Filling(
         "oid opcname opcfamily opcintype opcdefault opcmethod opcnamespace opcowner",

@@ -14,17 +14,18 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.values.arrays import Vector
-from mynode.values.types import BOOLEAN, VECTORS, Category, SqlType, Value, type_from_text
+from mynode.values.types import BOOLEAN, REGPROC, VECTORS, Category, ObjectId, SqlType, Value, type_from_text
 
 PG_CATALOG: Final = "pg_catalog"
 INFORMATION_SCHEMA: Final = "information_schema"
 
 _STAND_INS: Final[Mapping[str, str]] = {
-    **dict.fromkeys(("xid", "regproc"), "oid"),
-    "regtype[]": "oid[]",
+    "xid": "oid",
     **dict.fromkeys(("aclitem[]", "anyarray", "pg_statistic[]"), "text[]"),
-    **dict.fromkeys(("inet", "pg_lsn", "pg_ndistinct", "pg_dependencies", "pg_mcv_list"), "text"),
-    **dict.fromkeys(("pg_node_tree", "sql_identifier", "character_data", "yes_or_no"), "text"),
+    **dict.fromkeys(("pg_lsn", "pg_ndistinct", "pg_dependencies", "pg_mcv_list"), "text"),
+    "pg_node_tree": "text",
+    "sql_identifier": "name",
+    **dict.fromkeys(("character_data", "yes_or_no"), "varchar"),
     "cardinal_number": "integer",
     "time_stamp": "timestamp with time zone",
 }
@@ -45,6 +46,8 @@ class SystemColumn(Frozen):
             return None
         if self.type is BOOLEAN:
             return False
+        if self.type is REGPROC:
+            return ObjectId(0, "-")
         if self.type.category is Category.ARRAY:
             return Vector() if self.type in VECTORS else ()
         return 0 if self.type.category is Category.NUMBER else ""

@@ -7,7 +7,19 @@ from functools import cache
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.values.types import BPCHAR, INTERVAL, NAME, TEXTS, Category, Row, SqlType, interval_name, type_of_oid
+from mynode.values.types import (
+    BPCHAR,
+    INTERVAL,
+    NAME,
+    RECORD,
+    TEXTS,
+    Category,
+    ObjectId,
+    Row,
+    SqlType,
+    interval_name,
+    type_of_oid,
+)
 
 _FACTS: Final = """
 bool 16 v c p boolin 1242 boolout 1243 boolrecv 2436 boolsend 2437
@@ -100,6 +112,33 @@ def type_facts() -> Mapping[int, TypeFacts]:
     return found
 
 
+_PSEUDO_TYPES: Final = {
+    705: ("unknown", -2, "X"),
+    2249: ("record", -1, "P"),
+    2275: ("cstring", -2, "P"),
+    2276: ("any", 4, "P"),
+    2277: ("anyarray", -1, "P"),
+    2278: ("void", 4, "P"),
+    2279: ("trigger", 4, "P"),
+    2281: ("internal", 8, "P"),
+    2287: ("_record", -1, "P"),
+}
+"""The name, length and category of the types that no column has, by their oids."""
+
+
+def pseudo_type_rows() -> Iterator[Row]:
+    """Like `type_rows`, for the types that only results and declarations of functions have."""
+    for oid, (name, length, category) in _PSEUDO_TYPES.items():
+        is_array = oid == RECORD.array_oid
+        functions = _functions(_OF_ARRAYS.split()) if is_array else (("-", 0),) * 4
+        related = RECORD.oid if is_array else 0, RECORD.array_oid if oid == RECORD.oid else 0
+        yield oid, name, length, length > 0, category, False, *related, *_as_objects(functions), "i", "p", 0
+
+
+def _as_objects(functions: Iterable[tuple[str, int]]) -> Row:
+    return tuple(ObjectId(oid, name) for name, oid in functions)
+
+
 def _functions(words: list[str]) -> tuple[tuple[str, int], ...]:
     return tuple(zip(words[::2], map(int, words[1::2]), strict=True))
 
@@ -119,7 +158,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
     for facts in map(facts_of, types) if types else type_facts().values():
         type_ = facts.type
         element = 0 if type_.element is None else type_.element.oid
-        functions: Row = tuple(oid for _, oid in facts.functions)
+        functions = _as_objects(facts.functions)
         yield (
             *(type_.oid, facts.name, type_.length, facts.by_value, type_.category.value, type_.preferred),
             *(
@@ -133,7 +172,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
         )
 
 
-_NO_TYPES: Final = {0: "-", 2249: "record", 2276: '"any"', 2277: "anyarray"}
+_NO_TYPES: Final = {oid: name for oid, (name, *_) in _PSEUDO_TYPES.items()} | {0: "-", 2276: '"any"', 2287: "record[]"}
 """The names for oids of pseudo-types, in the declarations of functions."""
 
 

@@ -5,13 +5,30 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.values.types import TEXT, SqlType, type_from_text, type_of_oid
 
 
 class ColumnInfo(Frozen):
-    """A column of a result: its name, and the name of its SQL type, such as `INTEGER`."""
+    """A column of a result: its name, and the name of its SQL type, such as `INTEGER`.
+
+    Attributes:
+        type: for enumerated types, row types and their arrays, which a name does not identify. It does not leave the
+            node, and a stored outcome does not have it.
+    """
 
     name: str
     type_name: str
+    type: SqlType | None = None
+
+    @classmethod
+    def of(cls, name: str, type_: SqlType) -> ColumnInfo:
+        """A column of this type."""
+        return cls(name, type_.name, None if type_of_oid(type_.oid) else type_)
+
+    @property
+    def sql_type(self) -> SqlType:
+        """The column's type; TEXT if it is not known."""
+        return self.type or type_from_text(self.type_name) or TEXT
 
 
 ROW_KEY: Final = "\0key"

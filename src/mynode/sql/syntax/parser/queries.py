@@ -20,7 +20,7 @@ from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.parser.sources import parse_sources
 from mynode.sql.syntax.parser.tracks import parse_cycle, parse_search
 from mynode.sql.syntax.parser.windows import parse_named_windows
-from mynode.sql.syntax.tokens import IDENTIFIER
+from mynode.sql.syntax.tokens import END, IDENTIFIER
 
 QUERY_STARTS: Final = frozenset({"SELECT", "VALUES", "WITH", "TABLE", "("})
 _QUERY_LEVELS: Final = 4
@@ -311,7 +311,9 @@ def _parse_select(cursor: Cursor) -> ast.Select:
     return ast.Select(items, sources, where, group_by, having, distinct, position, distinct_on, windows, sets)
 
 
-_AFTER_NO_COLUMNS: Final = frozenset({"FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT", "OFFSET", ")"})
+_AFTER_NO_COLUMNS: Final = frozenset(
+    {"FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT", "OFFSET", ")", ";", END}
+)
 """What can follow a SELECT without columns, as in `EXISTS (SELECT FROM account)`."""
 
 
