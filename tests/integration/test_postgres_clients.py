@@ -638,3 +638,19 @@ async def test_psycopg_adapts_a_registered_enum(url: str, binary: bool) -> None:
                 assert connection.execute(sql, row, binary=binary).fetchall() == [row]
 
     await in_thread(work)
+
+
+async def test_the_user_and_its_power_are_reported_when_they_change(url: str) -> None:
+    def work() -> None:
+        with psycopg.connect(url, user="mynode", autocommit=True) as connection:
+            for sql, expected in (
+                ("CREATE ROLE bob", ["mynode", "on"]),
+                ("SET ROLE bob", ["mynode", "off"]),
+                ("BEGIN; SET LOCAL ROLE NONE", ["mynode", "on"]),
+                ("ROLLBACK; SET SESSION AUTHORIZATION bob", ["bob", "off"]),
+                ("DISCARD ALL", ["mynode", "on"]),
+            ):
+                connection.execute(sql)
+                assert [*map(connection.info.parameter_status, ("session_authorization", "is_superuser"))] == expected
+
+    await in_thread(work)

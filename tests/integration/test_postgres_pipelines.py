@@ -119,7 +119,7 @@ async def connected(sessions: SessionPort, early: bytes = b"") -> AsyncIterator[
     reader = RequestReader()
     reader.feed(early)
     ours, its = memory_stream_pair()
-    session = PostgresSession(sessions.connect("mynode"), Random(next(_seeds)))
+    session = PostgresSession(sessions, "mynode", Random(next(_seeds)))
     with KeptMemory().share() as share:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(PostgresConnection(Exchange(its, reader, share), session).serve)

@@ -152,12 +152,12 @@ class PostgresServer:
             return
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
-        session = PostgresSession(self._sessions.connect(user), self._random)
+        session = PostgresSession(self._sessions, user, self._random)
         key = CancelKey(secrets.randbits(31), secrets.randbits(31))
         self._running[key] = session
         try:
             with trio.fail_after(OPENING_TIMEOUT_S):
-                await self._begin(stream, session, start, key, user)
+                await self._begin(stream, session, start, key)
             await self._converse(stream, reader, session)
         finally:
             del self._running[key]
@@ -214,25 +214,17 @@ class PostgresServer:
                         )
                     return opening
 
-    async def _begin(
-        self, stream: ByteStream, session: PostgresSession, start: StartUp, key: CancelKey, user: str
-    ) -> None:
+    async def _begin(self, stream: ByteStream, session: PostgresSession, start: StartUp, key: CancelKey) -> None:
         parameters = start.parameters
         await _enter(session, _database(parameters), parameters["user"])
         for name, value in _settings(parameters):
             session.start(f"SET {_quoted(name)} TO {string_literal(value)}", at_start=True)
             await session.next_reply()
         out = bytearray(replies.AUTHENTICATED)
-        for name, value in _reported(
-            user, is_superuser=(await self._sessions.roles(fresh=False))[user].is_superuser
-        ).items():
+        for name, value in _REPORTED.items():
             out += replies.setting(name, value)
         out += replies.cancel_key(key.process_id, key.secret)
         await stream.send_all(out)
-
-
-def _reported(user: str, *, is_superuser: bool) -> dict[str, str]:
-    return _REPORTED | {"session_authorization": user, "is_superuser": "on" if is_superuser else "off"}
 
 
 async def _enter(session: PostgresSession, database: str, user: str) -> None:

@@ -25,7 +25,7 @@ from typing import Final
 
 import structlog
 
-from mynode.actors.ports import ClientConnection
+from mynode.actors.ports import SessionPort
 from mynode.base.errors import ShuttingDownError
 from mynode.base.sql_errors import NoActiveTransactionError, SqlError
 from mynode.postgres.long_work import in_turns
@@ -40,7 +40,7 @@ from mynode.session.api import (
     TransactionStatus,
     TypeNames,
 )
-from mynode.session.settings import FOR_FORMATTING, REPORTED, SETTINGS
+from mynode.session.settings import AUTHORIZATION, NO_ROLE, REPORTED, ROLE, SETTINGS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import tokenize
@@ -87,15 +87,19 @@ class PostgresSession:
     only in an open transaction that the client has not begun.
     """
 
-    def __init__(self, connection: ClientConnection, random: Random) -> None:
-        self._connection = connection
+    def __init__(self, sessions: SessionPort, user: str, random: Random) -> None:
+        self._sessions = sessions
+        self._user = user
+        self._connection = sessions.connect(user)
         self._id = random.randbytes(16)
         self._sequence = 0
         self._replies: deque[StatementReply] = deque()
         self._status = TransactionStatus.IDLE
         self._is_implicit = False
         self._answered = 0
-        self._reported: Mapping[str, str] = _AT_FIRST
+        self._settings: Mapping[str, str] = {}
+        """What the session has last said about its settings."""
+        self._reported: Mapping[str, str] = {}
         self._told: Mapping[str, str] = {}
 
     @property
@@ -122,11 +126,7 @@ class PostgresSession:
         """The settings that have changed since they were last reported to the client."""
         if self._told is self._reported:
             return {}
-        news = {
-            name: value
-            for name, value in self._reported.items()
-            if self._told.get(name) != value and name not in FOR_FORMATTING
-        }
+        news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
         self._told = self._reported
         return news
 
@@ -202,20 +202,26 @@ class PostgresSession:
             self._answered = reply.sequence
             if reply.transaction is not None:
                 self._status = reply.transaction
-                self._settle(reply.reported or _AT_FIRST)
+                if (settings := reply.reported or _AT_FIRST) != self._settings:
+                    await self._follow(settings)
         if reply.error is not None:
             if reply.error.sqlstate == ShuttingDownError.sqlstate:
                 raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
             raise StatementFailed(reply.error)
         return reply
 
-    def _settle(self, reported: Mapping[str, str]) -> None:
+    async def _follow(self, settings: Mapping[str, str]) -> None:
         """This task also parses and formats values, so it must follow the session's settings, such as the time zone."""
-        if reported != self._reported:
-            self._reported = reported
-            use_session_zone(setting_zone(reported["timezone"]).zone)
-            use_styles(Styles.of(reported))
-            use_interval_style(reported.get("intervalstyle", USUAL_STYLE))
+        before, self._settings = self._settings, settings
+        use_session_zone(setting_zone(settings["timezone"]).zone)
+        use_styles(Styles.of(settings))
+        use_interval_style(settings.get("intervalstyle", USUAL_STYLE))
+        reported = {**self._reported, **{name: settings[name] for name in REPORTED}}
+        if not before or any(before.get(name) != settings.get(name) for name in (AUTHORIZATION, ROLE)):
+            user, role = settings.get(AUTHORIZATION, self._user), settings.get(ROLE, NO_ROLE)
+            found = (await self._sessions.roles(fresh=False)).get(user if role == NO_ROLE else role)
+            reported |= {AUTHORIZATION: user, "is_superuser": "on" if found and found.is_superuser else "off"}
+        self._reported = reported
 
     async def run(self, sql: str) -> StatementReply:
         """Run a statement that returns no rows. Returns its final reply. Raises the errors of `next_reply`."""

@@ -190,8 +190,9 @@ class Settings:
 
     @cached_property
     def reported(self) -> Mapping[str, str]:
-        """The values of the settings in `REPORTED` and `FOR_FORMATTING`."""
-        return {name: self.get(name) for name in (*REPORTED, *FOR_FORMATTING)}
+        """The values of the settings in `REPORTED` and `FOR_FORMATTING`, and of the user and role if they are set."""
+        who = {name: self.changed[name] for name in (AUTHORIZATION, ROLE) if name in self.changed}
+        return {name: self.get(name) for name in (*REPORTED, *FOR_FORMATTING)} | who
 
     @cached_property
     def time_zone(self) -> tzinfo:
