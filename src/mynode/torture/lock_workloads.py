@@ -76,8 +76,15 @@ class SkippingOnCall(OnCall):
 
     name = "write skew with skip locked"
     table = "away"
-    tables = ("CREATE TABLE away (pair INTEGER, doctor INTEGER, PRIMARY KEY (pair, doctor))",)
-    locking = "FOR UPDATE SKIP LOCKED"
+    tables = (
+        "CREATE TABLE away (pair INTEGER, doctor INTEGER, PRIMARY KEY (pair, doctor))",
+        "INSERT INTO away SELECT -1, doctor FROM generate_series(0, 1) AS doctor",
+    )
+
+    async def _is_anybody_away(self, execute: Execute, pair: int, doctor: int) -> bool:
+        """The query also meets a row that others want, so that it has something to lock or to skip."""
+        query = "SELECT pair FROM away WHERE pair = $1 OR (pair = -1 AND doctor = $2) FOR UPDATE SKIP LOCKED"
+        return pair in _numbers(await execute(query, pair, doctor))
 
 
 class Counters(Workload):

@@ -18,7 +18,7 @@ from mynode.torture.checkers import (
     check_single_registers,
     check_unique,
 )
-from mynode.torture.databases import Call, Database, NotDone, Rows, Surprise
+from mynode.torture.databases import Call, Database, Execute, NotDone, Rows, Surprise
 from mynode.torture.dependencies import check_lists, check_registers
 from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Value
 
@@ -374,8 +374,9 @@ class OnCall(Workload):
 
     name = "write skew"
     table = "absent"
-    tables = ("CREATE TABLE absent (pair INTEGER, doctor INTEGER, PRIMARY KEY (pair, doctor))",)
-    locking = ""
+    tables: ClassVar[Sequence[str]] = (
+        "CREATE TABLE absent (pair INTEGER, doctor INTEGER, PRIMARY KEY (pair, doctor))",
+    )
 
     def choose(self, random: Random) -> Plan:
         number = next(self._numbers)
@@ -385,10 +386,13 @@ class OnCall(Workload):
         assert isinstance(asked, tuple)
         pair, doctor, _ = asked
         async with database.transaction() as execute:
-            may_leave = not await execute(f"SELECT doctor FROM {self.table} WHERE pair = $1 {self.locking}", pair)
+            may_leave = not await self._is_anybody_away(execute, pair, doctor)
             if may_leave:
                 await execute(f"INSERT INTO {self.table} VALUES ($1, $2)", pair, doctor)
         return pair, doctor, may_leave
+
+    async def _is_anybody_away(self, execute: Execute, pair: int, doctor: int) -> bool:
+        return bool(await execute("SELECT doctor FROM absent WHERE pair = $1", pair))
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_on_call(history)
