@@ -56,7 +56,7 @@ isolation: .venv/.dev ## Run PostgreSQL's isolation specs on three nodes; SPECS=
 clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node; installs them into .venv-clients
 	@$(BIN)/python -m tests.clients.run
 
-jepsen: ## Run the Jepsen suite on this machine, about an hour; jepsen/README.md says what it needs
+jepsen: ## Run the Jepsen suite on this machine, about two hours; jepsen/README.md says what it needs
 	@cd jepsen && lein deps && bin/local lein run test-all --local --faults all --time-limit 450
 
 simulate: .venv/.runtime ## Run a cluster with faults in virtual time, 100 seeds; stops at the first that fails

@@ -1,6 +1,7 @@
 (ns jepsen.mynode.client
   "A client that talks to one node by PostgreSQL's JDBC driver."
-  (:require [jepsen [checker :as checker]
+  (:require [clojure.string :as str]
+            [jepsen [checker :as checker]
                     [client :as client]
                     [util :as util]]
             [next.jdbc :as jdbc]
@@ -11,9 +12,11 @@
 
 (defn connect
   "A connection to this node only, so that each node is tested."
-  ^Connection [node]
-  (jdbc/get-connection {:dbtype "postgresql" :dbname "mynode" :host node :port port :user "mynode"
-                        :connectTimeout 3 :socketTimeout 10}))
+  (^Connection [node] (connect node "serializable"))
+  (^Connection [node level]
+   (jdbc/get-connection {:dbtype "postgresql" :dbname "mynode" :host node :port port :user "mynode"
+                         :connectTimeout 3 :socketTimeout 10
+                         :options (str "-c default_transaction_isolation=" (str/replace level " " "\\ "))})))
 
 (defn rows
   "Runs a statement and returns its rows."
@@ -27,6 +30,8 @@
   [conn & sql]
   (:next.jdbc/update-count (jdbc/execute-one! conn (vec sql))))
 
+(defn ok [op] (assoc op :type :ok))
+
 (defn outcome
   "What an error says about an operation. SQLSTATE 40003, a lost connection and internal errors leave open whether it took
   effect, which does not matter for reads. After all other errors it certainly did not, and never will."
@@ -36,11 +41,13 @@
     (assoc op :type (if open? :info :fail) :error [state (.getMessage e)])))
 
 (def checker
-  "Fails on errors that no fault, conflict or overdrawn account explains. Refusing everything is consistent, too."
+  "Fails on errors that no fault, conflict or constraint of the workload (`:refusals`) explains. Refusing everything is
+  consistent, too."
   (reify checker/Checker
-    (check [_ _test history _opts]
+    (check [_ test history _opts]
       (let [states (->> history (map :error) (filter vector?) (map first) (filter string?)
-                        (remove #(re-find #"^(08|40|53|57|23514)" %)))]
+                        (remove (:refusals test #{}))
+                        (remove #(re-find #"^(08|40|53|57)" %)))]
         {:valid? (empty? states) :unexpected (frequencies states)}))))
 
 (defrecord SqlClient [node conn tables run]
@@ -51,7 +58,7 @@
   (invoke! [_ test op]
     (try
       (when (or (nil? @conn) (.isClosed ^Connection @conn))
-        (reset! conn (connect node)))
+        (reset! conn (connect node (:level test "serializable"))))
       (try (run @conn test op)
            (catch SQLException e (outcome op e))
            (catch clojure.lang.ExceptionInfo e ; next.jdbc could not roll back either
@@ -64,6 +71,7 @@
 
 (defn client
   "A client that creates these tables, and calls `(run conn test op)`, which returns the completed operation.
+  Its transactions run at the test's `:level`.
 
   All clients run the statements in `tables`, some of them at once."
   [tables run]

@@ -5,7 +5,8 @@
             [jepsen [checker :as checker]
                     [generator :as gen]
                     [independent :as independent]]
-            [jepsen.mynode.client :refer [changed client row rows]]
+            [jepsen.mynode.client :refer [changed client ok row rows]]
+            [jepsen.mynode.locks :as locks]
             [jepsen.tests [adya :as adya]
                           [bank :as bank]
                           [linearizable-register :as register]
@@ -18,8 +19,6 @@
   "Calls `(f conn)` in a transaction, or without one if `alone?`. A statement by itself is retried by MyNode."
   [conn alone? f]
   (if alone? (f conn) (jdbc/with-transaction [tx conn] (f tx))))
-
-(defn ok [op] (assoc op :type :ok))
 
 ;; Transactions of reads, writes and appends
 
@@ -43,12 +42,14 @@
               (ok (assoc op :value (in-transaction conn (= 1 (count value)) run)))))))
 
 (defn list-append
-  "Transactions that read lists and append to them. Elle infers the order of transactions and looks for cycles."
-  [_opts]
-  (assoc (append/test {:key-count 8 :max-txn-length 4 :max-writes-per-key 128 :consistency-models [:strict-serializable]})
+  "Transactions that read lists and append to them. Elle infers the order of transactions and looks for the cycles that
+  `model` forbids. Each read ends with one of `clauses`."
+  [level model clauses _opts]
+  (assoc (append/test {:key-count 8 :max-txn-length 4 :max-writes-per-key 128 :consistency-models [model]})
+         :level level
          :client (transactions "CREATE TABLE IF NOT EXISTS list (k INT PRIMARY KEY, v TEXT)"
                                (fn [conn k]
-                                 (when-let [{v :v} (row conn "SELECT v FROM list WHERE k = ?" k)]
+                                 (when-let [{v :v} (row conn (str "SELECT v FROM list WHERE k = ? " (rand-nth clauses)) k)]
                                    (mapv parse-long (str/split v #",")))))))
 
 (defn registers []
@@ -58,7 +59,7 @@
 (defn rw-register
   "As `list-append`, with registers. They show less of the order, but overwrite, as most applications do."
   [_opts]
-  ; Not :linearizable-keys?, with which Elle 0.2.6 reports cycles that are not in the history; see docs/verification.md.
+  ; Not :linearizable-keys?, with which Elle 0.2.6 reports cycles that are not in the history.
   (assoc (wr/test {:key-count 8 :max-txn-length 4 :max-writes-per-key 64 :wfr-keys? true
                    :consistency-models [:strict-serializable]})
          :client (registers)))
@@ -113,6 +114,7 @@
   [_opts]
   (let [{:keys [accounts total-amount] :as test} (bank/test)]
     (assoc test
+           :refusals #{"23514"}
            :client
            (client ["CREATE TABLE IF NOT EXISTS account (id INT PRIMARY KEY, balance INT CHECK (balance >= 0))"
                     (str "INSERT INTO account VALUES "
@@ -142,12 +144,23 @@
      :generator (adya/g2-gen)
      :checker (adya/g2-checker)}))
 
+(def locking-clauses ["" "" "FOR UPDATE" "FOR SHARE"])
+
 (def workloads
-  {:append list-append
+  {:append (partial list-append "serializable" :strict-serializable [""])
+   :append-locked (partial list-append "serializable" :strict-serializable locking-clauses)
+   :append-repeatable-read (partial list-append "repeatable read" :strong-snapshot-isolation [""])
+   :append-read-committed (partial list-append "read committed" :read-committed locking-clauses)
    :wr rw-register
    :register linearizable
    :bank transfers
+   :bank-read-committed #(assoc (transfers %) :level "read committed")
    :set elements
    :long-fork fork
    :write-skew write-skew
-   :unique-ids unique-ids})
+   :unique-ids unique-ids
+   :counter locks/counter
+   :constraints locks/constraints
+   :queue locks/queue
+   :mutex locks/mutex
+   :notifications locks/notifications})
