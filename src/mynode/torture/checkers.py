@@ -125,6 +125,18 @@ def check_unique(history: Iterable[Operation]) -> list[Anomaly]:
     return anomalies
 
 
+def check_rising(history: Iterable[Operation]) -> list[Anomaly]:
+    """Numbers rise in the order of the calls: after `take 5` has returned, `take 4` must not be called."""
+    anomalies = []
+    last_called: Operation | None = None
+    for each in sorted((each for each in history if each.outcome is Outcome.OK), key=lambda it: _numbers([it.value])):
+        if last_called is None or last_called.called <= each.called:
+            last_called = each
+        elif each.returned < last_called.called:
+            anomalies.append(Anomaly("numbers out of order", (each, last_called)))
+    return anomalies
+
+
 def check_on_call(history: Iterable[Operation]) -> list[Anomaly]:
     """Of two doctors on call, one may leave, if the other stays: write skew (G2) would let both leave.
 

@@ -243,6 +243,8 @@ class Clients:
         """Everything that is wrong with the histories."""
         found = [*self.surprises]
         for workload, history in self.histories.items():
-            anomalies = [*workload.check(history), *(check_calm(history) if self._is_calm else ())]
+            anomalies = workload.check(history)
+            if self._is_calm:
+                anomalies += check_calm(history) + workload.check_without_faults(history)
             found += [Anomaly(f"{workload.name}: {each.name}", each.operations, each.reasons) for each in anomalies]
         return found

@@ -14,6 +14,7 @@ from mynode.torture.checkers import (
     DEPOSIT,
     check_bank,
     check_on_call,
+    check_rising,
     check_sets,
     check_single_registers,
     check_unique,
@@ -78,6 +79,10 @@ class Workload(ABC):
     @abstractmethod
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         """What is wrong with the history."""
+
+    def check_without_faults(self, history: Sequence[Operation]) -> list[Anomaly]:
+        """What else is wrong if the nodes have reached each other throughout."""
+        return []
 
 
 class _Transactions(Workload):
@@ -367,6 +372,9 @@ class Tickets(Workload):
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_unique(history)
+
+    def check_without_faults(self, history: Sequence[Operation]) -> list[Anomaly]:
+        return check_rising(history)
 
 
 class OnCall(Workload):

@@ -7,7 +7,14 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from mynode.testing.linearizable import NEVER
-from mynode.torture.checkers import check_bank, check_on_call, check_sets, check_single_registers, check_unique
+from mynode.torture.checkers import (
+    check_bank,
+    check_on_call,
+    check_rising,
+    check_sets,
+    check_single_registers,
+    check_unique,
+)
 from mynode.torture.history import Anomaly, Operation, Outcome, Value, edn_lines
 
 FULL = (100,) * 8
@@ -50,6 +57,8 @@ CASES: list[tuple[Callable[[Sequence[Operation]], list[Anomaly]], list[Operation
         [],
     ),
     (check_unique, [done("take", 5, (0, 1)), done("take", 5, (0, 1))], ["duplicate number"]),
+    (check_rising, [done("take", 5, (0, 3)), done("take", 4, (2, 3)), done("take", 9, (4, 5))], []),
+    (check_rising, [done("take", 5, (0, 1)), done("take", 4, (2, 3))], ["numbers out of order"]),
     (check_on_call, [done("leave", (4, 0, True), (0, 1)), done("leave", (4, 1, False), (0, 1))], []),
     (check_on_call, [done("leave", (4, 0, True), (0, 1)), done("leave", (4, 1, True), (0, 1))], ["write skew"]),
 ]
