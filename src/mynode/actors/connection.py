@@ -10,9 +10,11 @@ from typing import Final, TypeAlias
 import trio
 
 from mynode.base.errors import MyNodeError, NodeBusyError
-from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES
+from mynode.base.ids import SessionId
+from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.relation.roles import SUPERUSER
 from mynode.session.api import ErrorInfo, KnownMembers, SessionRequest, StatementReply, StatementRequest
+from mynode.session.signals import Signal, size_of
 
 REFUSALS: Final = 1_024
 """If a client does not read, at most this many refusals wait; then the connection is closed."""
@@ -44,6 +46,11 @@ class FrontConnection:
         self.overflow: list[StatementReply] = []
         self._members: KnownMembers | None = None
         self._closed = False
+        self.client_host = ""
+        self.pid = 0
+        self.on_signal: Callable[[Signal], None] | None = None
+        self._signals: list[tuple[SessionId, Signal]] = []
+        self._signal_bytes = 0
 
     # --- the transport's side ----------------------------------------------------------------------------------------
 
@@ -79,7 +86,15 @@ class FrontConnection:
                     if not reply.is_final:
                         self._parts.release()
             # A session's next reply may have entered the queue while an earlier one waited outside.
-            return sorted(replies + refused, key=attrgetter("sequence")) if refused else replies
+            replies = sorted(replies + refused, key=attrgetter("sequence")) if refused else replies
+            if self._signals and self.on_signal is None:
+                replies[:0] = [reply for session, signal in self.take_signals() for reply in signal.replies(session)]
+            return replies
+
+    def take_signals(self) -> list[tuple[SessionId, Signal]]:
+        """See `ClientConnection.take_signals`."""
+        signals, self._signals, self._signal_bytes = self._signals, [], 0
+        return signals
 
     def take_members(self) -> KnownMembers | None:
         """Return and clear the member list that `tell` has stored."""
@@ -134,6 +149,21 @@ class FrontConnection:
     def tell(self, members: KnownMembers) -> None:
         """Tell the client about the cluster's members. If it does not read, only the newest news is kept."""
         self._members = members
+        self._wake_reader()
+
+    def signal(self, session_id: SessionId, signal: Signal) -> bool:
+        """See `Connection.signal`."""
+        if signal.notifications and self._signal_bytes > MAX_UNREAD_NOTIFICATION_BYTES:
+            return False
+        self._signals.append((session_id, signal))
+        self._signal_bytes += size_of(signal.notifications)
+        if self.on_signal is not None:
+            self.on_signal(signal)
+        elif len(self._signals) == 1:
+            self._wake_reader()
+        return True
+
+    def _wake_reader(self) -> None:
         with suppress(trio.WouldBlock, trio.ClosedResourceError):  # if replies are waiting, the reader wakes anyway
             self._replies.send_nowait(None)
 

@@ -11,8 +11,10 @@ from msgspec import Meta
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
+from mynode.base.pausing import Errand
 from mynode.base.remote_errors import error_from_wire
 from mynode.relation.counter_records import CounterErrand, Grant, ReturnNumbers, SequenceState
+from mynode.sql.functions.backends import BackendRow
 
 FIRST_TAG: Final = 100
 _Number: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
@@ -39,8 +41,33 @@ class Failed(Frozen, tag="failed"):
         return error_from_wire(self.sqlstate, self.message, hint=self.hint)
 
 
-PeerErrand: TypeAlias = CounterErrand | ReturnNumbers
-Result: TypeAlias = Grant | SequenceState | NotHere | Failed
+class ListBackends(Errand, tag="list"):
+    """Asks other nodes about all their sessions, or about one. Result: a `BackendList`."""
+
+    pid: int | None
+
+
+class SignalBackend(Errand, tag="signal"):
+    """See `Backends.signal`. Result: `Signalled`."""
+
+    pid: int
+    terminates: bool
+
+
+class BackendList(Frozen, tag="backends"):
+    """The sessions that were asked for."""
+
+    rows: tuple[BackendRow, ...]
+
+
+class Signalled(Frozen, tag="signalled"):
+    """Whether there was such a session."""
+
+    was_found: bool
+
+
+PeerErrand: TypeAlias = CounterErrand | ReturnNumbers | ListBackends | SignalBackend
+Result: TypeAlias = BackendList | Signalled | Grant | SequenceState | NotHere | Failed
 
 
 class ErrandRequest(Frozen, tag=100):

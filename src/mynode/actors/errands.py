@@ -9,8 +9,11 @@ The requests and responses that wait together share a frame. Either can be lost,
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
+from datetime import datetime
 from functools import partial
+from math import inf
+from operator import ne
 from random import Random
 from typing import Any, Final, TypeAlias, assert_never
 
@@ -18,13 +21,17 @@ import trio
 from trio_util import AsyncValue
 
 from mynode.actors.errand_messages import (
+    BackendList,
     ErrandMessage,
     ErrandRequest,
     ErrandResponse,
     Failed,
+    ListBackends,
     NotHere,
     PeerErrand,
     Result,
+    SignalBackend,
+    Signalled,
 )
 from mynode.actors.links import PeerLinks
 from mynode.actors.mailbox import Inbox, Reply
@@ -46,10 +53,15 @@ from mynode.relation.counter_records import (
     TakeNumbers,
     WriteState,
 )
+from mynode.session.backends import Backends, node_of
+from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.sleeping import Sleep
 
 ANSWER_PATIENCE_S: Final = 2.0
 """After this time, a request or its response counts as lost."""
+_LIST_PATIENCE_S: Final = 1.0
+LEADERLESS_S: Final = 10.0
+"""After this long without a leader, listeners are sent away: other nodes may have notifications for them."""
 _ASK_AGAIN_S: Final = 0.02
 _INBOX: Final = 2 * MAX_PEERS * MAX_SESSIONS
 _NOT_HERE: Final = NotHere()
@@ -95,6 +107,9 @@ class ErrandsActor:
         links: PeerLinks,
         leader: AsyncValue[LeaderChange | None],
         is_available: Callable[[], bool],
+        members: Callable[[], Iterable[NodeId]],
+        backends: Backends,
+        now: Callable[[], datetime],
         random: Random,
     ) -> None:
         self._node_id = node_id
@@ -108,6 +123,13 @@ class ErrandsActor:
         self.numbers = NumbersActor(access=access, leader=leader, random=random)
         self.is_available = is_available
         self.take = self.numbers.take
+        self._members = members
+        self._backends = backends
+        self._now = now
+        self._silent: set[NodeId] = set()
+        """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
+        backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
+        backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
 
     # --- called by statements -----------------------------------------------------------------------------------------
 
@@ -118,7 +140,36 @@ class ErrandsActor:
                 return await trio.sleep(seconds)
             case TakeNumbers() | ReadState() | WriteState():
                 return await self._ask_leader(errand)
+            case ListBackends():
+                return await self._list_backends(errand)
+            case SignalBackend(pid):
+                return await self._ask(node_of(pid), errand) == Signalled(was_found=True)
         return unreachable(f"no actor is responsible for {errand}")
+
+    def _peers_for(self, pid: int | None) -> list[NodeId]:
+        peers = self._members() if self.is_available() else ()
+        return [peer for peer in peers if peer != self._node_id and (pid is None or peer == node_of(pid))]
+
+    def _backends_elsewhere(self, pid: int | None) -> Sequence[BackendRow]:
+        rows: Sequence[BackendRow] = wait_for(ListBackends(pid)) if self._peers_for(pid) else ()
+        return rows
+
+    async def _list_backends(self, errand: ListBackends) -> list[BackendRow]:
+        """The sessions of the nodes that answer in time. A list of all does not wait again for a node that is down."""
+        replies: dict[NodeId, Reply[Result]] = {peer: Reply() for peer in self._peers_for(errand.pid)}
+        for peer, reply in replies.items():
+            self._inbox.post(_Ask(peer, errand, reply))
+        try:
+            with trio.move_on_after(_LIST_PATIENCE_S if errand.pid is None else ANSWER_PATIENCE_S):
+                for peer, reply in replies.items():
+                    if errand.pid is not None or peer not in self._silent:
+                        await reply.arrived()
+        finally:
+            for reply in replies.values():
+                reply.abandoned = True
+        self._silent.update(peer for peer, reply in replies.items() if not reply.is_answered)
+        results = [reply.take() for reply in replies.values() if reply.is_answered]
+        return [row for result in results if isinstance(result, BackendList) for row in result.rows]
 
     def is_here(self) -> bool:
         """See `NumberSource`."""
@@ -197,8 +248,17 @@ class ErrandsActor:
                     self._give_up(lambda ask: ask.reply is not None and ask.reply.abandoned)
 
     async def _follow_leader(self) -> None:
-        async for _ in self._leader.eventual_values():
-            if self._asked:
+        deadline = inf
+        while True:
+            change = self._leader.value
+            has_leader = change is not None and change.leader is not None
+            deadline = inf if has_leader else min(deadline, trio.current_time() + LEADERLESS_S)
+            with trio.move_on_at(deadline) as waiting:
+                await self._leader.wait_value(partial(ne, change))
+            if waiting.cancelled_caught:
+                deadline = inf
+                self._backends.listeners.end_all("the node has lost contact with the cluster")
+            elif self._asked:
                 self._inbox.post(_LeaderChanged())
 
     def _handle(self, message: _Message, outgoing: defaultdict[NodeId, list[ErrandMessage]]) -> None:
@@ -212,6 +272,7 @@ class ErrandsActor:
                 if reply is not None:
                     self._asked[self._number] = message
             case _FromPeer(sender, received):
+                self._silent.discard(sender)
                 if isinstance(received, ErrandRequest):
                     self._carry_out(received.errand, partial(self._respond, sender, received.number))
                 elif (ask := self._asked.pop(received.number, None)) and ask.reply is not None:
@@ -236,5 +297,9 @@ class ErrandsActor:
     def _carry_out(self, errand: PeerErrand, answer: Callable[[Result], object]) -> None:
         if isinstance(errand, ReturnNumbers):
             self.numbers.inbox.post(errand)
+        elif isinstance(errand, ListBackends):
+            answer(BackendList(tuple(self._backends.rows(errand.pid, self._now()))))
+        elif isinstance(errand, SignalBackend):
+            answer(Signalled(self._backends.signal(errand.pid, errand.terminates)))
         elif not self.numbers.inbox.post(NumberTask(errand, answer)):
             answer(_NOT_HERE)

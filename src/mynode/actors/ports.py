@@ -14,7 +14,7 @@ from typing import Protocol, TypeAlias
 from mynode.actors.errand_messages import ErrandMessage
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
-from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, Term
+from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.base.measures import Measures
 from mynode.base.versions import FORMAT
 from mynode.mvcc.keyspace import Areas
@@ -26,6 +26,7 @@ from mynode.relation.roles import Roles
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
 from mynode.session.claims_api import ClaimMessage
 from mynode.session.lane_api import LaneMessage
+from mynode.session.signals import Signal
 
 
 class NodeIdentity(Frozen):
@@ -40,6 +41,18 @@ class NodeIdentity(Frozen):
 
 class ClientConnection(Protocol):
     """A client's connection, which carries any number of SQL sessions. One task sends and one receives."""
+
+    client_host: str
+    """The client's IP address, for `pg_stat_activity`. Set it before the first request."""
+
+    pid: int
+    """The process id of its newest session."""
+
+    on_signal: Callable[[Signal], None] | None
+    """If set, this announces signals for `take_signals`. Otherwise `replies` returns them; see `Signal.replies`."""
+
+    def take_signals(self) -> list[tuple[SessionId, Signal]]:
+        """Take the waiting signals, in order."""
 
     def submit(self, requests: Sequence[SessionRequest]) -> None:
         """Hand requests to their sessions, in order. Never waits: a request over a limit gets an error reply."""

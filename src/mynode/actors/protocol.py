@@ -42,7 +42,7 @@ from mynode.actors.mailbox import Reply
 from mynode.actors.ports import PeerMessage, PrecedenceMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, NodeId, ProposalId, Version
+from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Version
 from mynode.base.limits import MAX_GROUPS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Outcome
@@ -57,6 +57,7 @@ from mynode.session.claims_api import ClaimMessage, ClaimRequest, ClaimResponse
 from mynode.session.lane_api import LaneAnswer, LaneMessage
 from mynode.session.session import Session
 from mynode.session.short import Way
+from mynode.session.signals import Signal
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import WriteResult
 from mynode.storage.raft_log import RaftLog
@@ -380,6 +381,12 @@ class Connection(Protocol):
     user_id: int | None
     """See `Identity.login_id`."""
 
+    client_host: str
+    """The client's IP address, or empty."""
+
+    pid: int
+    """The process id of its newest session."""
+
     overflow: list[StatementReply]
     """Replies from `post` that wait because the client reads too slowly."""
 
@@ -395,6 +402,9 @@ class Connection(Protocol):
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
+
+    def signal(self, session_id: SessionId, signal: Signal) -> bool:
+        """Queue a session's signal, unless it has notifications and too many wait. Returns whether it was queued."""
 
     def tell(self, members: KnownMembers) -> None:
         """Tell the client about the cluster's members."""

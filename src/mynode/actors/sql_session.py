@@ -44,6 +44,7 @@ from mynode.base.sql_errors import InFailedTransactionError, LockNotAvailableErr
 from mynode.machine.outcomes import Conflicted, Outcome
 from mynode.mvcc.view import ReadView
 from mynode.session.api import ErrorInfo, StatementReply, StatementRequest, TransactionStatus
+from mynode.session.backends import terminated
 from mynode.session.claims_api import ClaimRequest, ClaimResponse
 from mynode.session.effects import (
     Answer,
@@ -146,7 +147,7 @@ class SqlSessionActor:
         self._errands = errands
         self._seat: Seat | None = None
         """For a statement that takes turns with others, or a transaction that holds much memory; see `turns`."""
-        self._is_out_of_memory = False
+        self._is_out_of_memory = self._is_terminated = False
         self._idle_deadline = inf
         self._cancelled_by_client = False
         self._draining = False
@@ -257,6 +258,8 @@ class SqlSessionActor:
             lambda: trio.current_time() - (door.ticket.started if door.ticket else self._started),
             lambda: post(self.cancel, door.ticket.request.sequence if door.ticket else self._running or 0),
         )
+        backend = self._session.standing.backend
+        backend.effect, backend.roll_back = lambda: self._running and self._current, self._roll_back_soon
         try:
             while True:
                 for request in await self._inbox.drain():
@@ -286,12 +289,18 @@ class SqlSessionActor:
         if session.is_holding:
             self._give_back()
             self._idle_deadline = now + session.idle_timeout_s(self._timeouts.idle_in_transaction_s)
-            if self._is_out_of_memory or (now >= self._view_deadline and session.holds_view):
+            if self._is_out_of_memory or self._is_terminated or (now >= self._view_deadline and session.holds_view):
                 self._release_idle()
             else:
                 self._set_idle_alarm()
         elif self._seat is not None:
             self._give_back()
+        self._is_terminated = False
+
+    def _roll_back_soon(self) -> None:
+        """For `pg_terminate_backend`: end the transaction, after the cancelled statement if one runs."""
+        self._is_terminated = self._running is not None or self._session.is_holding
+        self._alarms.set(self._release_idle, trio.current_time())
 
     def _set_idle_alarm(self) -> None:
         view_deadline = self._view_deadline if self._session.holds_view else inf
@@ -302,8 +311,9 @@ class SqlSessionActor:
         if self._running is not None or self._door.ticket is not None or not self._session.is_holding:
             return
         now = trio.current_time()
-        if self._is_out_of_memory:
-            self._session.end_transaction(self._turns.used_up())
+        if self._is_out_of_memory or self._is_terminated:
+            self._session.end_transaction(self._turns.used_up() if self._is_out_of_memory else terminated())
+            self._is_terminated = False
             self._idle_deadline = inf
             self._give_claims_back()
             self._give_back()

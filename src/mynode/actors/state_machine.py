@@ -30,6 +30,7 @@ from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry
+from mynode.session.listeners import Listeners
 from mynode.session.tracing import Point
 
 log = structlog.get_logger(__name__)
@@ -52,10 +53,12 @@ class StateMachineActor:
         raft: Inbox[RaftMessage],
         newest: NewestView,
         tracer: Tracer,
+        listeners: Listeners | None = None,
     ) -> None:
         self._machine = machine
         self._newest = newest
         self._tracer = tracer
+        self._listeners = listeners or Listeners()
         self._inbox = inbox
         self._raft = raft
         self._unhandled: deque[StateMessage] = deque()
@@ -93,6 +96,7 @@ class StateMachineActor:
                     "a snapshot is newer than the state that it replaces",
                 )
                 self._machine = machine
+                self._listeners.end_all("the node fell behind, and has caught up from a snapshot")
                 self._newest.show(machine.view())
                 done.set()
             case BeginCheckpoint(begin, done):
@@ -111,6 +115,8 @@ class StateMachineActor:
             outcomes = await self._apply_slice(part)
             self._newest.show(self._machine.view())
             self._tracer.reached(Point.APPLIED, part)
+            if self._machine.notifications:  # before the outcomes, so that a sender has its own before its reply
+                self._listeners.deliver(self._machine.notifications.values())
             if self._proposers:
                 for entry, outcome in zip(part, outcomes, strict=True):
                     reply = self._proposers.pop(entry.index, None)

@@ -57,6 +57,12 @@ MAX_NODE_PREPARED_BYTES: Final = 64 * MIB
 """The texts and names of the prepared statements of all sessions of a node."""
 MAX_SESSION_STATE_BYTES: Final = 2 * MIB
 """A session's settings and prepared statements. They are sent with its next statement when it moves to another node."""
+MAX_NOTIFICATION_BYTES: Final = 7_999
+"""The payload of a notification, as in PostgreSQL."""
+MAX_UNREAD_NOTIFICATION_BYTES: Final = 32 * MIB
+"""The notifications that may wait for a connection, or for the end of a transaction, when more arrive."""
+MAX_CHANNELS: Final = 10_000
+"""The channels on which one session listens."""
 FIRST_COUNTER_BLOCK: Final = 32
 LARGEST_COUNTER_BLOCK: Final = 4_096
 """The leader reserves the numbers of a sequence in blocks, which grow from the first size to the largest."""

@@ -25,6 +25,7 @@ from mynode.client.retry import ClosedUnansweredError
 from mynode.client.session import Session
 from mynode.client.statement_kind import is_control
 from mynode.session.api import TransactionStatus
+from mynode.session.signals import Notification
 
 T = TypeVar("T")
 
@@ -111,6 +112,16 @@ class BackgroundSession:
             with repetition.naming_rows():
                 repetition.ran(self._call(partial(_execute, call, begins=begins)))
         return repetition.result
+
+    def notifications(self, timeout_s: float) -> list[Notification]:
+        """Like `Session.notifications`, but returns an empty list after `timeout_s`."""
+
+        async def work(session: Session) -> list[Notification]:
+            with trio.move_on_after(timeout_s):
+                return await session.notifications()
+            return session.take_notifications()
+
+        return self._call(work)
 
     def commit(self) -> None:
         """Like `Session.commit`, if a transaction is open."""

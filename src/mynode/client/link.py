@@ -14,6 +14,7 @@ from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_REQUEST_FRAME_BYTES, MAX_SESSIONS, MAX_TRANSACTION_BYTES
 from mynode.client.options import ClientOptions
+from mynode.client.subscription import Subscription
 from mynode.client.transport import TransportStream
 from mynode.session.api import (
     CancelRequest,
@@ -23,6 +24,7 @@ from mynode.session.api import (
     StatementReply,
     StatementRequest,
 )
+from mynode.session.signals import UNASKED, Signal, lost
 
 FRAME_BYTES: Final = MAX_APPEND_BYTES
 """A frame is sent once it holds about this many bytes of requests."""
@@ -38,12 +40,14 @@ class Attempt:
 
     Attributes:
         is_sent: the request is in a frame, so the node may have executed it.
+        subscription: takes the session's notifications, if the statement makes it listen.
         is_answered: the final reply has arrived, so no more will follow.
     """
 
-    __slots__ = ("_failure", "_replies", "_task", "is_answered", "is_sent", "request", "size")
+    __slots__ = ("_failure", "_replies", "_task", "is_answered", "is_sent", "request", "size", "subscription")
 
-    def __init__(self, request: StatementRequest, size: int) -> None:
+    def __init__(self, request: StatementRequest, size: int, subscription: Subscription | None = None) -> None:
+        self.subscription = subscription
         self.request = request
         self.size = size
         self.is_sent = False
@@ -132,6 +136,8 @@ class Link:
         self._on_members = on_members
         self._is_exclusive = is_exclusive
         self._attempts: dict[SessionId, Attempt] = {}
+        self.subscriptions: dict[SessionId, Subscription] = {}
+        """The sessions that listen over this link."""
         self._unsent: dict[SessionId, Attempt] = {}
         self._controls: list[CancelRequest | CloseRequest] = []
         self._work = trio.Event()
@@ -146,9 +152,9 @@ class Link:
         """Whether the link still works."""
         return self._failure is None
 
-    def submit(self, request: StatementRequest, size: int) -> Attempt:
+    def submit(self, request: StatementRequest, size: int, subscription: Subscription | None = None) -> Attempt:
         """Queue a statement of about `size` bytes. If the link is broken, the attempt has failed already, unsent."""
-        attempt = Attempt(request, size)
+        attempt = Attempt(request, size, subscription)
         if self._failure is not None:
             attempt.fail(ConnectionFailedError(self._failure))
             return attempt
@@ -180,6 +186,8 @@ class Link:
     def close_session(self, session_id: SessionId) -> None:
         """Tell the node that the session has ended, if the link is open."""
         self._control(CloseRequest(session_id))
+        if (subscription := self.subscriptions.pop(session_id, None)) is not None:
+            subscription.lose(lost("the session was closed on its node"))
 
     def fail(self, reason: str, kind: type[ConnectionFailedError] = ConnectionFailedError) -> None:
         """Break the link: every attempt fails with `kind(reason)`, and `run` returns."""
@@ -188,6 +196,9 @@ class Link:
         self._failure = reason
         for attempt in self._attempts.values():
             attempt.fail(kind(reason))
+        for subscription in self.subscriptions.values():
+            subscription.lose(lost(reason))
+        self.subscriptions.clear()
         self._attempts.clear()
         self._unsent.clear()
         self._controls.clear()
@@ -264,6 +275,8 @@ class Link:
                     self._on_members(reply)
                     continue
                 attempt = self._attempts.get(reply.session_id)
+                if reply.sequence == UNASKED:
+                    self._signal(reply, attempt)
                 if attempt is None or not attempt.is_sent or attempt.request.sequence != reply.sequence:
                     continue  # late: its statement was abandoned
                 attempt.deliver(reply)
@@ -272,18 +285,29 @@ class Link:
                 elif self._is_exclusive:
                     await self._reader_has_room(attempt)
 
+    def _signal(self, reply: StatementReply, attempt: Attempt | None) -> None:
+        """A session begins to listen during one of its statements, before the final reply."""
+        subscription = self.subscriptions.get(reply.session_id)
+        if subscription is None and attempt is not None:
+            subscription = attempt.subscription
+        if subscription is not None:
+            self.subscriptions[reply.session_id] = subscription
+            subscription.receive(Signal.of(reply))
+            if not subscription.is_listening:
+                del self.subscriptions[reply.session_id]
+
     async def _reader_has_room(self, attempt: Attempt) -> None:
         while attempt.has_replies:
             self._taken = trio.Event()
             await self._taken.wait()
 
     async def _watch(self) -> None:
-        """Break the link if the node owes answers, sends nothing for a while, and does not answer a probe either."""
+        """Break the link if the node owes answers or has listeners, is silent for a while, and ignores a probe."""
         while True:
             await self._owed.wait()
             heard = self._frames_heard
             await trio.sleep(self._options.probe_after)
-            if not self._attempts:
+            if not (self._attempts or self.subscriptions):
                 self._owed = trio.Event()
             elif heard == self._frames_heard:
                 with trio.move_on_after(self._options.probe_timeout) as probing:

@@ -47,7 +47,9 @@ from mynode.client.result import Result
 from mynode.client.rows import RowStream
 from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement
 from mynode.client.statement_kind import kind_of
+from mynode.client.subscription import Subscription
 from mynode.session.api import TransactionStatus
+from mynode.session.signals import Notification
 
 _STATUS: Final = {
     Phase.IDLE: TransactionStatus.IDLE,
@@ -88,6 +90,8 @@ class Session:
         self._transaction = 0
         self._node: Node | None = None
         self._link: Link | None = None
+        self._subscription = Subscription()
+        self._listening_link: Link | None = None
         self._first_state = self._state = nodes.options.first_state
         """A copy of the settings and prepared statements, encoded by the node."""
         self._state_link: Link | None = None
@@ -104,8 +108,8 @@ class Session:
 
     @property
     def has_state(self) -> bool:
-        """Whether the session has changed settings or prepared statements."""
-        return self._state != self._first_state
+        """Whether the session has changed settings, prepared statements, or listens."""
+        return self._state != self._first_state or self._subscription.is_listening
 
     async def __aenter__(self) -> Session:
         return self
@@ -123,6 +127,7 @@ class Session:
         for index in self._placement.used:
             self._nodes.close_session(index, self.id)
         self._placement.used.clear()
+        self._subscription.clear()
 
     async def execute(
         self,
@@ -187,6 +192,31 @@ class Session:
         """
         return self._is_busy and self._newest is not None and self._newest.cancel()
 
+    # --- notifications -----------------------------------------------------------------------------------------------
+
+    async def notifications(self) -> list[Notification]:
+        """Wait for notifications on the channels of LISTEN, and take all that have arrived, in order.
+
+        Another task can run statements meanwhile.
+
+        Raises:
+            ConnectionFailedError: notifications may have been lost at this point. Run LISTEN again, then check the
+                data for what was missed.
+        """
+        await self._subscription.wait()
+        return self._subscription.take()
+
+    def take_notifications(self) -> list[Notification]:
+        """Like `notifications`, but returns an empty list instead of waiting."""
+        return self._subscription.take()
+
+    def _follow_listening(self, link: Link | None) -> None:
+        """A session that moves stops listening on its previous node, which its UNLISTEN could not reach."""
+        before, self._listening_link = self._listening_link, link
+        if before is not None and before is not link and self.id in before.subscriptions:
+            before.close_session(self.id)
+            self._subscription.is_listening = link is not None and self.id in link.subscriptions
+
     # --- transactions ------------------------------------------------------------------------------------------------
 
     @asynccontextmanager
@@ -239,6 +269,8 @@ class Session:
         elif reply.transaction is not None:  # else the statement never reached the session
             was_idle, self._phase = self._phase is Phase.IDLE, ANSWERED[reply.transaction]
             self._state_link = statement.link
+            if statement.link is not self._listening_link:
+                self._follow_listening(statement.link)
             self._timeout_ms = reply.timeout_ms
             if reply.state is not None:
                 self._state = reply.state
@@ -318,7 +350,7 @@ class Session:
             self._nodes,
             self._placement,
             self._random,
-            origin=Origin(self.id, self._transaction, self._state, self._state_link),
+            origin=Origin(self.id, self._transaction, self._state, self._state_link, self._subscription),
             sequence=self._sequence,
             call=call,
             limit=limit,

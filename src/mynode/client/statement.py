@@ -28,6 +28,7 @@ from mynode.client.parameters import Call
 from mynode.client.plain_values import as_python, needs_change
 from mynode.client.result import Result
 from mynode.client.retry import RetryState
+from mynode.client.subscription import Subscription
 from mynode.session.api import ColumnInfo, Row, StatementReply, StatementRequest
 
 T = TypeVar("T")
@@ -79,12 +80,14 @@ class Origin(Frozen):
         transaction: the sequence number of the statement that began the open transaction; 0 if none is open.
         state: the session's settings and prepared statements, encoded.
         state_link: the link whose node has that state.
+        subscription: takes the session's notifications.
     """
 
     session_id: SessionId
     transaction: int = 0
     state: bytes = b""
     state_link: Link | None = None
+    subscription: Subscription | None = None
 
 
 class Statement:
@@ -259,7 +262,9 @@ class Statement:
         self.link, self.reply = link, None
         self._attempts += 1
         request = self._request(link)
-        self._attempt = attempt = link.submit(request, self._call.size + len(request.state or b""))
+        self._attempt = attempt = link.submit(
+            request, self._call.size + len(request.state or b""), self._origin.subscription
+        )
         return attempt
 
     async def _next_node(self) -> Node:

@@ -29,7 +29,7 @@ _PLAIN: Final = re.compile(r"\s*([a-z]+)\s", re.IGNORECASE)
 _TRANSACTION: Final = frozenset(
     {"BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE"},
 )
-_SESSION: Final = _TRANSACTION | {"SET", "RESET", "PREPARE", "DEALLOCATE"}
+_SESSION: Final = _TRANSACTION | {"SET", "RESET", "PREPARE", "DEALLOCATE", "LISTEN", "UNLISTEN"}
 
 
 def kind_of(sql: str) -> StatementKind:

@@ -23,7 +23,7 @@ _TABLES: Final = """
     WHERE relkind = 'r' AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 5 DESC, 2 LIMIT 100"""
 _SESSIONS: Final = """
     SELECT pid, usename, datname, state, date_part('epoch', now() - query_start), query
-    FROM pg_stat_activity AS for_console WHERE query NOT LIKE '%for_console%'
+    FROM pg_stat_activity AS for_console WHERE query NOT LIKE '%for_console%' AND pid / 32768 = pg_backend_pid() / 32768
     ORDER BY state = 'idle', 5 DESC LIMIT 50"""
 _STATEMENTS: Final = """
     SELECT query, calls, errors, total_exec_time, max_exec_time

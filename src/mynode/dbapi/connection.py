@@ -5,6 +5,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractAsyncContextManager
+from math import inf
 from types import TracebackType
 from typing import ClassVar, NoReturn
 
@@ -16,6 +17,7 @@ from mynode.dbapi import errors
 from mynode.dbapi.cursor import Cursor
 from mynode.relation.catalog import FIRST_NAME
 from mynode.session.api import TransactionStatus
+from mynode.session.signals import Notification
 
 
 def connect(
@@ -122,6 +124,22 @@ class Connection:
         self.check_open()
         with errors.translated_errors():
             self._session.rollback()
+
+    def notifications(self, timeout: float | None = 0) -> list[Notification]:
+        """Take the notifications that have arrived on the channels of LISTEN, in order.
+
+        If there are none, wait for up to `timeout` seconds, or without a limit if it is None. None arrive while a
+        transaction is open.
+
+        Raises:
+            OperationalError: notifications may have been lost at this point. Run LISTEN again, then check the data for
+                what was missed.
+        """
+        self.check_open()
+        if timeout is not None and not timeout >= 0:
+            raise errors.ProgrammingError("the timeout must be a number of seconds that is not negative, or None")
+        with errors.translated_errors():
+            return self._session.notifications(inf if timeout is None else timeout)
 
     def close(self) -> None:
         """Close the connection, and the node if it runs in this process. An open transaction is rolled back.

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Generator, Sequence
+from operator import itemgetter
 from typing import Final, assert_never
 
 import msgpack
@@ -82,6 +84,7 @@ class Machine:
         "_tombstones",
         "applied_index",
         "applying",
+        "notifications",
     )
 
     def __init__(
@@ -104,6 +107,8 @@ class Machine:
         self.applied_index: LogIndex = engine.applied_index
         self.applying: LogIndex = self.applied_index
         """The entry that is being applied, or was applied last. If `apply` raises, this is the entry that failed."""
+        self.notifications: dict[Version, list[Write]] = {}
+        """The writes in `keyspace.NOTIFICATIONS` that the last call of `apply` has committed, by entry."""
 
     def apply(self, entries: Sequence[Entry]) -> list[Outcome | None]:
         """Apply the next entries of the log. Returns an outcome for each entry, None if it is not a command."""
@@ -122,6 +127,7 @@ class Machine:
         then, only `view` may be called, and no checkpoint may begin, because the page file does not know yet which
         pages the new tree replaces.
         """
+        self.notifications = {}
         if not entries:
             return []
         editor = self._engine.tree.edit()
@@ -283,6 +289,10 @@ class Machine:
     def _write_in_steps(
         self, editor: TreeEditor, version: Version, writes: Sequence[Write]
     ) -> Generator[None, None, None]:
+        if writes and writes[-1][0] >= keyspace.NOTIFICATIONS:
+            stored = bisect_left(writes, keyspace.NOTIFICATIONS, key=itemgetter(0))
+            self.notifications.setdefault(version, []).extend(writes[stored:])
+            writes = writes[:stored]
         for start in range(0, len(writes), APPLY_STEP_WRITES):
             if start:
                 yield

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from functools import cached_property
+from functools import cached_property, partial
 from sys import maxsize
 from typing import Final
 
@@ -192,10 +192,16 @@ class Node:
             post=self._links.post,
             membership=lambda: self.raft.membership,
         )
+        self.standings = Standings(self.measures, identity.node_id)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
         self._state_machine = StateMachineActor(
-            machine, inbox=self._state_inbox, raft=self._raft_inbox, newest=self.newest_view, tracer=self.tracer
+            machine,
+            inbox=self._state_inbox,
+            raft=self._raft_inbox,
+            newest=self.newest_view,
+            tracer=self.tracer,
+            listeners=self.standings.backends.listeners,
         )
         self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
         self.raft = self._make_raft(files, checkpoint_entries)
@@ -203,7 +209,6 @@ class Node:
             self.clock, links=self._links, membership=lambda: self.raft.membership, health=self.health
         )
         self._engine = SqlEngine()
-        self.standings = Standings(self.measures, identity.node_id)
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
         self._make_lane()
         self._make_gauges(files)
@@ -306,6 +311,9 @@ class Node:
             links=self._links,
             leader=self.raft.leader,
             is_available=lambda: self._all_read(SIGNALS_FORMAT),
+            members=lambda: self.raft.membership.members,
+            backends=self.standings.backends,
+            now=self.clock.now,
             random=self._surroundings.random,
         )
         self._router_inbox: Inbox[RouterMessage] = Inbox(ROUTER_INBOX)
@@ -375,16 +383,21 @@ class Node:
         self, session_id: SessionId, inbox: Inbox[StatementRequest], connection: Connection
     ) -> SqlSessionActor:
         random = self._surroundings.random
+        session = Session(
+            session_id,
+            engine=self._engine,
+            now=self.clock.now,
+            random=random,
+            standings=self.standings,
+            user=connection.user,
+            user_id=connection.user_id,
+        )
+        connection.pid = session.standing.number
+        session.standing.backend.attach(
+            partial(connection.signal, session_id), connection.client_host, self.clock.now()
+        )
         return SqlSessionActor(
-            Session(
-                session_id,
-                engine=self._engine,
-                now=self.clock.now,
-                random=random,
-                standings=self.standings,
-                user=connection.user,
-                user_id=connection.user_id,
-            ),
+            session,
             inbox=inbox,
             connection=connection,
             access=self._access,

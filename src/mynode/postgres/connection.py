@@ -95,6 +95,9 @@ class PostgresConnection:
         self._runner = Portals(exchange, session)
         self._skips = False
         self._new_bytes = 0
+        self._has_signals = False
+        """Whether the session has ever sent a signal. Most never do."""
+        session.follow_signals(wake=self._on_signal, stop=exchange.stop)
 
     async def serve(self) -> None:
         """Answer requests until the client leaves.
@@ -191,7 +194,18 @@ class PostgresConnection:
             self._portals.clear()
         for name, value in self._session.news().items():
             self._exchange.replies += replies.setting(SPELLINGS.get(name, name), value)
+        if self._has_signals:
+            self._exchange.replies += self._notifications()
         self._exchange.replies += replies.ready(self._session.status)
+
+    def _on_signal(self) -> None:
+        self._has_signals = True
+        self._exchange.wake()
+
+    def _notifications(self) -> bytes:
+        found = self._session.take_notifications()
+        self._exchange.unasked = self._notifications if self._session.is_listening else None
+        return b"".join(map(replies.notification, found))
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from itertools import islice
 from typing import Final, Protocol
 
@@ -41,10 +42,23 @@ class Exchange:
 
     Attributes:
         replies: the bytes to send. Append replies here.
+        unasked: while the client listens, returns the bytes to send although it has not asked for them.
         scope: the client is served within this scope, so that `stop` can end the wait for a request.
     """
 
-    __slots__ = ("_is_idle", "_is_stopping", "_reader", "_requests", "_stream", "_taken", "replies", "scope", "share")
+    __slots__ = (
+        "_is_idle",
+        "_is_stopping",
+        "_reader",
+        "_requests",
+        "_stream",
+        "_taken",
+        "_waiting",
+        "replies",
+        "scope",
+        "share",
+        "unasked",
+    )
 
     def __init__(self, stream: ByteStream, reader: RequestReader, share: Share) -> None:
         self.share = share
@@ -55,6 +69,21 @@ class Exchange:
         self.replies = bytearray()
         self.scope = trio.CancelScope()
         self._is_idle = self._is_stopping = False
+        self._waiting: trio.CancelScope | None = None
+        self.unasked: Callable[[], bytes] | None = None
+
+    def wake(self) -> None:
+        """Call `unasked` soon, if the client is idle."""
+        if self._waiting is not None:
+            self._waiting.cancel()
+
+    async def _receive_or_wake(self, unasked: Callable[[], bytes]) -> bytes | bytearray | None:
+        """The client's next bytes; None if there is something to send first."""
+        self.replies += unasked()
+        if not self.replies:
+            with trio.CancelScope() as self._waiting:
+                return await self._stream.receive_some(RECEIVE_BYTES)
+        return None
 
     def stop(self) -> None:
         """Read no more from the client. Requests that have been read are still answered."""
@@ -75,8 +104,13 @@ class Exchange:
             if self._is_stopping:
                 raise ShuttingDownError.of_node()
             self._is_idle = True
-            data = await self._stream.receive_some(RECEIVE_BYTES)
+            unasked = self.unasked
+            data = await (
+                self._stream.receive_some(RECEIVE_BYTES) if unasked is None else self._receive_or_wake(unasked)
+            )
             self._is_idle = False
+            if data is None:
+                continue
             if not data:
                 return None
             self._reader.feed(data)

@@ -27,6 +27,7 @@ from mynode.base.errors import ErrorSubject
 from mynode.base.frozen import Frozen
 from mynode.postgres.requests import PROTOCOL_3_0
 from mynode.session.api import RESULT_CHANGED, ErrorInfo, Notice, TransactionStatus
+from mynode.session.signals import Notification
 
 _HEADER: Final = Struct("!ci")
 _INT32: Final = Struct("!i")
@@ -205,6 +206,11 @@ def error(found: ErrorInfo, *, severity: str = "ERROR", where: str | None = None
             b"R": "RevalidateCachedQuery" if found.message == RESULT_CHANGED else None,
         },
     )
+
+
+def notification(found: Notification) -> bytes:
+    """`A`: a notification on a channel on which the client listens."""
+    return message(b"A", b"%b%b\0%b\0" % (found.pid.to_bytes(4, "big"), found.channel.encode(), found.payload.encode()))
 
 
 def notice(found: Notice) -> bytes:

@@ -76,7 +76,7 @@ class PostgresServer:
         certificates: for TLS; None declines it.
         allows_plain: whether connections may stay unencrypted.
 
-    Invariant: `_running` contains the session of every client that has a key for cancelling. `_exchanges` contains the
+    Invariant: `_running` has each client's session, and its secret for cancelling. `_exchanges` contains the
     clients that have finished their start-up, until their connections are closed.
     """
 
@@ -97,7 +97,7 @@ class PostgresServer:
         self._allows_plain = allows_plain
         self._max_clients = max_clients
         self._random = random
-        self._running: dict[CancelKey, PostgresSession] = {}
+        self._running: dict[PostgresSession, int] = {}
         self._kept = KeptMemory(max_kept_bytes)
         self._exchanges: set[Exchange] = set()
         self._all_closed = trio.Event()
@@ -152,15 +152,14 @@ class PostgresServer:
             return
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
-        session = PostgresSession(self._sessions, user, self._random)
-        key = CancelKey(secrets.randbits(31), secrets.randbits(31))
-        self._running[key] = session
+        session = PostgresSession(self._sessions, user, self._random, stream.caller.host)
+        self._running[session] = secrets.randbits(31)
         try:
             with trio.fail_after(OPENING_TIMEOUT_S):
-                await self._begin(stream, session, start, key)
+                await self._begin(stream, session, start)
             await self._converse(stream, reader, session)
         finally:
-            del self._running[key]
+            del self._running[session]
             session.close()
 
     async def _converse(self, stream: ClientStream, reader: RequestReader, session: PostgresSession) -> None:
@@ -182,6 +181,8 @@ class PostgresServer:
         finally:
             session.close()
             if exchange is not None:
+                if why is _TERMINATED and session.ended and session.ended.sqlstate != why.sqlstate:
+                    why = session.ended
                 if why is not None:
                     await stream.close(bytes(exchange.replies) + _fatal(why), lingers=True)
                 self._exchanges.remove(exchange)
@@ -198,8 +199,9 @@ class PostgresServer:
                 reader.feed(data)
             match opening:
                 case CancelKey():
-                    if (session := self._running.get(opening)) is not None:
-                        session.cancel()
+                    for session, secret in self._running.items():
+                        if opening == CancelKey(session.pid, secret):
+                            session.cancel()
                     return None
                 case EncryptionRequest(is_gss):
                     if is_gss or self._certificates is None or stream.is_encrypted:
@@ -214,7 +216,7 @@ class PostgresServer:
                         )
                     return opening
 
-    async def _begin(self, stream: ByteStream, session: PostgresSession, start: StartUp, key: CancelKey) -> None:
+    async def _begin(self, stream: ByteStream, session: PostgresSession, start: StartUp) -> None:
         parameters = start.parameters
         await _enter(session, _database(parameters), parameters["user"])
         for name, value in _settings(parameters):
@@ -223,7 +225,7 @@ class PostgresServer:
         out = bytearray(replies.AUTHENTICATED)
         for name, value in _REPORTED.items():
             out += replies.setting(name, value)
-        out += replies.cancel_key(key.process_id, key.secret)
+        out += replies.cancel_key(session.pid, self._running[session])
         await stream.send_all(out)
 
 

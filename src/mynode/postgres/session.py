@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -26,7 +26,7 @@ from typing import Final
 import structlog
 
 from mynode.actors.ports import SessionPort
-from mynode.base.errors import ShuttingDownError
+from mynode.base.errors import QueryCanceledError, ShuttingDownError
 from mynode.base.sql_errors import NoActiveTransactionError, SqlError
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
@@ -41,6 +41,7 @@ from mynode.session.api import (
     TypeNames,
 )
 from mynode.session.settings import AUTHORIZATION, NO_ROLE, REPORTED, ROLE, SETTINGS
+from mynode.session.signals import Notification, Signal
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import tokenize
@@ -87,7 +88,7 @@ class PostgresSession:
     only in an open transaction that the client has not begun.
     """
 
-    def __init__(self, sessions: SessionPort, user: str, random: Random) -> None:
+    def __init__(self, sessions: SessionPort, user: str, random: Random, client_host: str = "") -> None:
         self._sessions = sessions
         self._user = user
         self._connection = sessions.connect(user)
@@ -101,6 +102,12 @@ class PostgresSession:
         """What the session has last said about its settings."""
         self._reported: Mapping[str, str] = {}
         self._told: Mapping[str, str] = {}
+        self._wake: Callable[[], None] = lambda: None
+        self._stop = self._wake
+        self._connection.on_signal, self._connection.client_host = self._on_signal, client_host
+        self.is_listening = False
+        self.ended: ErrorInfo | None = None
+        """Why the node wants the connection closed."""
 
     @property
     def is_in_transaction(self) -> bool:
@@ -129,6 +136,30 @@ class PostgresSession:
         news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
         self._told = self._reported
         return news
+
+    @property
+    def pid(self) -> int:
+        """The session's process id, once it has run a statement."""
+        return self._connection.pid
+
+    def follow_signals(self, *, wake: Callable[[], None], stop: Callable[[], None]) -> None:
+        """From now on, call `wake` when notifications have arrived, and `stop` when the connection must end."""
+        self._wake, self._stop = wake, stop
+        if self.ended is not None:
+            stop()
+
+    def _on_signal(self, signal: Signal) -> None:
+        self.ended = self.ended or signal.ended
+        (self._wake if self.ended is None else self._stop)()
+
+    def take_notifications(self) -> list[Notification]:
+        """The notifications that have arrived. None are taken while a statement runs or a transaction is open."""
+        if self.is_running or self.is_in_transaction:
+            return []
+        signals = [signal for _, signal in self._connection.take_signals()]
+        if signals:
+            self.is_listening = signals[-1].is_listening
+        return [notification for signal in signals for notification in signal.notifications]
 
     def cancel(self) -> None:
         """Cancel the statements that run or wait, if there are any. Their final replies still follow."""
@@ -205,7 +236,8 @@ class PostgresSession:
                 if (settings := reply.reported or _AT_FIRST) != self._settings:
                     await self._follow(settings)
         if reply.error is not None:
-            if reply.error.sqlstate == ShuttingDownError.sqlstate:
+            is_terminated = self.ended is not None and reply.error.sqlstate == QueryCanceledError.sqlstate
+            if is_terminated or reply.error.sqlstate == ShuttingDownError.sqlstate:
                 raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
             raise StatementFailed(reply.error)
         return reply

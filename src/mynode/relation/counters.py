@@ -195,6 +195,10 @@ class Numbers:
         while self._taken:
             self._pool.source.give_back(ReturnNumbers(*self._taken.pop()))
 
+    def all_upgraded(self) -> bool:
+        """Whether all members read format 3 (`base.versions`)."""
+        return self._pool.source.is_available()
+
     def is_kept(self, sequence: Sequence, transaction: Transaction) -> bool:
         """Whether the leader keeps the sequence's state. If not, only `relation.catalog.restarted` can change it."""
         return counter_key(sequence.counter) not in transaction.writes.values and self._pool.source.is_available()

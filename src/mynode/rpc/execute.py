@@ -22,6 +22,7 @@ from mynode.rpc.generated.mynode.v1 import Value as ProtoValue
 from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimited, field_tag, varint
 from mynode.rpc.session_codec import MAX_NUMBER, SESSION_ID_BYTES
 from mynode.session.api import Completion, Row, StatementRequest, TransactionStatus, Value
+from mynode.session.signals import UNASKED
 from mynode.values.documents import Json
 from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
@@ -103,9 +104,9 @@ async def _collect(connection: ClientConnection) -> Encoded:
         for reply in replies:
             if reply.error is not None:
                 raise reply.error.to_error()
-            if reply.state is not None:
+            if reply.state is not None or reply.sequence == UNASKED:
                 raise FeatureNotSupportedError(
-                    "SET and PREPARE have no lasting effect in a single call",
+                    "SET, PREPARE and LISTEN have no lasting effect in a single call",
                     hint="Use the streaming call SqlService.Session.",
                 )
             columns.extend(Column(name=column.name, type=column.type_name) for column in reply.columns or ())

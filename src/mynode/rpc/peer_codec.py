@@ -128,7 +128,7 @@ def _decode(item: object) -> PeerMessage:
 
 def _errand_message(item: tuple[object, ...]) -> ErrandMessage:
     try:
-        message: ErrandMessage = msgspec.convert(item, ErrandMessage)
+        message: ErrandMessage = msgspec.convert(item, ErrandMessage, builtin_types=(bytes,))
     except msgspec.ValidationError as error:
         raise ProtocolViolationError(f"a message with tag {item[0]} is malformed or unknown") from error
     return message

@@ -25,6 +25,7 @@
 | status      | of the session's transaction after the statement: 0 none, 1 open, 2 failed            |
 | state       | bin, the session's settings and prepared statements; opaque to clients                |
 
+A reply with the sequence number 0 answers no statement; it carries notifications (`session.signals`).
 The last reply to a statement has a completion or an error. Decoding checks all of this and raises
 `ProtocolViolationError`.
 """

@@ -173,7 +173,7 @@ class Session:
     def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
         """Count the statement that has begun. `sqlstate` is its error code, if it failed."""
         activity, statistics = self.standing.activity, self._standings.statistics
-        activity.is_running = False
+        activity.is_running, activity.took_s = False, seconds
         statistics.add(counts or statistics.counts_of(activity.sql), seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:

@@ -18,6 +18,7 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import (
+    MAX_CHANNELS,
     MAX_CONNECTIONS,
     MAX_IDENTIFIER_BYTES,
     MAX_SESSION_SETTINGS,
@@ -33,6 +34,7 @@ from mynode.base.sql_errors import (
 from mynode.base.versions import POSTGRESQL_VERSION_NUMBER, SERVER_VERSION
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.names import DEFAULT_PATH, SearchPath, read_path
+from mynode.relation.notifications import Channel
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity
 from mynode.session.api import ColumnInfo, Notice, Row
 from mynode.session.setting_values import (
@@ -114,12 +116,23 @@ class Settings:
         local: the values of SET LOCAL. They hide those of SET until the transaction ends.
         initial: the values from the client's start-up, to which RESET returns.
         defaults: the stored defaults (`relation.defaults`), which all other values hide.
+        channels: those of LISTEN, which a rollback undoes like SET. They stay on this node.
     """
 
     session: Mapping[str, str] = field(default_factory=dict)
     local: Mapping[str, str] = field(default_factory=dict)
     initial: Mapping[str, str] = field(default_factory=dict)
     defaults: Mapping[str, str] = field(default_factory=dict)
+    channels: frozenset[Channel] = frozenset()
+
+    def listening(self, channel: Channel) -> Settings:
+        """A copy with one more channel. Raises `ProgramLimitExceededError`."""
+        if channel not in self.channels and len(self.channels) >= MAX_CHANNELS:
+            raise ProgramLimitExceededError(
+                f"a session can listen on at most {MAX_CHANNELS:,} channels",
+                hint="UNLISTEN those that it does not need.",
+            )
+        return replace(self, channels=self.channels | {channel})
 
     def set(self, name: str, text: str | None, *, local: bool = False, position: int | None = None) -> Settings:
         """A copy with one setting changed. If `text` is None, the setting returns to its default.

@@ -20,8 +20,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextvars import Context
-from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta, tzinfo
+from dataclasses import replace
+from datetime import UTC, tzinfo
 from random import Random
 from typing import Final
 
@@ -31,7 +31,6 @@ from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MI
 from mynode.base.measures import Measures
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
-    InsufficientPrivilegeError,
     NoActiveTransactionError,
     UndefinedSettingError,
 )
@@ -40,6 +39,7 @@ from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import TransactionStatus
+from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.hot_tables import HotTables
 from mynode.session.settings import (
@@ -62,7 +62,6 @@ from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
-from mynode.sql.catalog.tables import STATEMENTS_TABLE
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
@@ -87,42 +86,23 @@ class Standings:
         self.hot_tables = HotTables()
         self.statistics = Statistics(measures or Measures())
         self._all: set[Standing] = set()
-        self._newest = 0
+        self.backends = Backends(node_id, self.statistics)
 
     def new(self, user: str = SUPERUSER, user_id: int | None = None) -> Standing:
         """The standing of a new session."""
-        self._newest += 1
-        standing = Standing(self, user, user_id, self._newest)
+        standing = Standing(self, user, user_id)
         self._all.add(standing)
         return standing
 
-    def cancel(self, number: int, only: str | None) -> bool:
-        """Cancel the statement that a session runs. Returns whether there is such a session.
-
-        Raises `InsufficientPrivilegeError` unless the session belongs to the user `only`, or `only` is None.
-        """
-        found = next((standing for standing in self._all if standing.number == number), None)
-        if found is None:
-            return False
-        if only not in (None, found.user):
-            raise InsufficientPrivilegeError("permission denied to cancel query of another user")
-        found.activity.cancel()
-        return True
-
-    def live_rows(self, name: str, only: str | None, now: datetime) -> tuple[str, list[Row]]:
-        """The columns and rows of `pg_stat_activity` or `pg_stat_statements`. `only` is as for `cancel`."""
-        if name == STATEMENTS_TABLE:
-            return "query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
-                (
-                    *(each.text, each.calls, each.errors, 1000 * each.total_s, 1000 * each.least_s),
-                    *(1000 * each.most_s, 1000 * each.total_s / max(each.calls, 1), each.rows),
-                )
-                for each in self.statistics.all()
-                if each.calls
-            ]
-        return "datname pid usename application_name query_start state query backend_type", [
-            standing.activity_row(now, is_visible=only in (None, standing.user))
-            for standing in sorted(self._all, key=lambda standing: standing.number)
+    def statement_rows(self) -> tuple[str, list[Row]]:
+        """The columns and rows of `pg_stat_statements`."""
+        return "query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
+            (
+                *(each.text, each.calls, each.errors, 1000 * each.total_s, 1000 * each.least_s),
+                *(1000 * each.most_s, 1000 * each.total_s / max(each.calls, 1), each.rows),
+            )
+            for each in self.statistics.all()
+            if each.calls
         ]
 
     def end(self, standing: Standing) -> None:
@@ -141,23 +121,6 @@ class Standings:
         return prepared_bytes + state.prepared_bytes <= MAX_NODE_PREPARED_BYTES
 
 
-@dataclass(slots=True)
-class Activity:
-    """A session's current statement, as other sessions see it.
-
-    Attributes:
-        sql: the running statement, or the last one.
-        is_running: whether it still runs.
-        elapsed_s: returns the time since the statement began.
-        cancel: requests its cancellation. The session's actor sets both.
-    """
-
-    sql: str = ""
-    is_running: bool = False
-    elapsed_s: Callable[[], float] = lambda: 0.0
-    cancel: Callable[[], None] = lambda: None
-
-
 class Standing:
     """What one session keeps between two statements.
 
@@ -170,8 +133,8 @@ class Standing:
             them.
         temporary: the schema of its temporary tables, once it has created one; see `relation.names`.
         needs_defaults: whether `take_defaults` must be called before the next statement outside a transaction.
-        number: identifies the session on its node.
-        activity: its current statement.
+        number: its process id, which is unique in the cluster.
+        backend, activity: the session as others see it, with its current statement.
         tracing: notes about the running statement, if it is traced.
         trace: the notes about the last traced statement.
     """
@@ -185,6 +148,7 @@ class Standing:
         "_variables",
         "_variables_of",
         "activity",
+        "backend",
         "block",
         "cursors",
         "hot_tables",
@@ -198,10 +162,10 @@ class Standing:
         "tracing",
     )
 
-    def __init__(self, others: Standings, user: str, user_id: int | None, number: int) -> None:
+    def __init__(self, others: Standings, user: str, user_id: int | None) -> None:
         self._others = others
-        self.number = number
-        self.activity = Activity()
+        self.backend = self.activity = others.backends.new(self)
+        self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
         self._login_path = read_path(DEFAULT_PATH, user)
         self.hot_tables = others.hot_tables
@@ -247,6 +211,7 @@ class Standing:
         """Call this at the end of the session."""
         self.cursors.close_all()
         self._others.end(self)
+        self.backend.end()
         self.discard_temporary()
 
     def begin_temporary(self, random: Random) -> None:
@@ -446,30 +411,9 @@ class Standing:
         """The columns and rows of `pg_settings`."""
         return DESCRIBED, [described(name, self.get(name), self.state.settings) for name in sorted(SETTINGS)]
 
-    def cancel(self, number: int, *, is_operator: bool) -> bool:
-        """See `Standings.cancel`."""
-        return self._others.cancel(number, None if is_operator else self.user)
-
-    def live_rows(self, name: str, now: datetime, *, is_operator: bool) -> tuple[str, list[Row]]:
-        """See `Standings.live_rows`."""
-        return self._others.live_rows(name, None if is_operator else self.user, now)
-
-    def activity_row(self, now: datetime, *, is_visible: bool) -> Row:
-        """The session's row in `pg_stat_activity`."""
-        activity, state = self.activity, "active"
-        if not activity.is_running:
-            state = {
-                TransactionStatus.IDLE: "idle",
-                TransactionStatus.OPEN: "idle in transaction",
-                TransactionStatus.FAILED: "idle in transaction (aborted)",
-            }[self.transaction_status]
-        return (
-            *(self.database, self.number, self.user, self.get("application_name")),
-            now - timedelta(seconds=activity.elapsed_s()) if activity.sql else None,
-            state,
-            self._others.statistics.counts_of(activity.sql).text if is_visible else "<insufficient privilege>",
-            "client backend",
-        )
+    def statement_rows(self) -> tuple[str, list[Row]]:
+        """See `Standings.statement_rows`."""
+        return self._others.statement_rows()
 
     def restore(self, encoded: bytes) -> None:
         """Adopt the state that a client sends after it has reconnected or moved from another node.
@@ -482,6 +426,8 @@ class Standing:
         state = decode_state(encoded)
         if state.prepared and not self._others.has_room(self, state):
             raise NodeBusyError(_TOO_MUCH_PREPARED, hint="Use another node.")
+        if channels := self.state.settings.channels:
+            state = replace(state, settings=replace(state.settings, channels=channels))
         self.state = self._told_state = state
         self.needs_defaults = True
 
@@ -498,6 +444,7 @@ class Standing:
 
         What SET changes in a transaction is reported after COMMIT.
         """
+        self.backend.settle()
         if self.state is self._told_state:
             return None
         state = self.state if self.block is None else replace(self.state, settings=self.block.settings)

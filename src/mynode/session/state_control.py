@@ -97,7 +97,12 @@ class StateControl:
                 if what in ("ALL", "TEMP"):
                     self._standing.discard_temporary()
                 yield self._runner.done(request, WriteResult(Completion(f"DISCARD {what}", -1)), request.floor)
-            case ast.Unlisten():
+            case ast.Listen(channel=channel):
+                view = yield from open_view(OpenFreshView())  # Earlier commits are applied, and so not delivered.
+                self._standing.backend.listen((self._runner.transaction(view).database, channel))
+                yield self._runner.done(request, WriteResult(Completion("LISTEN", -1)), request.floor)
+            case ast.Unlisten(channel=channel):
+                self._standing.backend.unlisten(channel)
                 yield self._runner.done(request, WriteResult(Completion("UNLISTEN", -1)), request.floor)
             case ast.Copy():
                 raise FeatureNotSupportedError(
@@ -121,6 +126,7 @@ class StateControl:
         if self._standing.block is not None:
             raise ActiveTransactionError("DISCARD ALL cannot run inside a transaction block")
         self._standing.cursors.close_all()
+        self._standing.backend.unlisten(None)
         self._standing.state = SessionState(self._standing.state.settings.reset(kept=(DATABASE,)))
 
     def _set(self, request: StatementRequest, control: ast.SetVariable | ast.SetTransaction) -> Steps[Completion]:

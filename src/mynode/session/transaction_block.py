@@ -151,7 +151,7 @@ class TransactionBlock:
 
         A query can write only by a function such as `nextval`, which then raises this error itself.
         """
-        if self.is_read_only and not parsed.is_read_only and not isinstance(parsed.ast, ast.Query):
+        if self.is_read_only and not parsed.is_read_only and not isinstance(parsed.ast, ast.Query | ast.Notify):
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
 
     @property

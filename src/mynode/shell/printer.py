@@ -12,6 +12,7 @@ from rich.text import Text
 
 from mynode.base.errors import MyNodeError
 from mynode.client.result import Result
+from mynode.session.signals import Notification
 from mynode.shell.formats import Format, csv_lines, json_lines, markdown_lines
 from mynode.shell.tables import ROWS_PER_PART, make_console, record_parts, table_parts
 from mynode.shell.values import visible
@@ -72,6 +73,14 @@ class Printer:
         """Write COPY data unchanged."""
         self._output.write(data.decode())
         self._output.flush()
+
+    def notification(self, found: Notification) -> None:
+        """Print a notification as psql does. It stays out of formats that programs read."""
+        payload = f' with payload "{found.payload}"' if found.payload else ""
+        text = (
+            f'Asynchronous notification "{found.channel}"{payload} received from server process with PID {found.pid}.'
+        )
+        (self._console if self.format == "table" else self._errors).print(Text(visible(text)), soft_wrap=True)
 
     def note(self, text: str) -> None:
         """Print text for a person."""

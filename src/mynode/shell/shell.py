@@ -116,6 +116,8 @@ class Shell:
             await self.printer.result(result)
             if self.shows_trace and is_traced(result.tag):
                 await self.printer.result(await self.session.execute("SHOW TRACE"))
+            for notification in self.session.take_notifications():
+                self.printer.notification(notification)
         elif copy.is_from:
             self._incoming = await Incoming.begin(self.session, copy)
         else:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from datetime import datetime
 from difflib import get_close_matches
 from functools import cache
 from operator import itemgetter
@@ -87,7 +86,7 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
         relation = objects.relations.get(value)
         if relation is None:
             return ()
-        rows = _completed(name, filling.columns, filling.of_relation(relation))
+        rows = completed(name, filling.columns, filling.of_relation(relation))
         return objects.kept((name, ordinal, value), lambda: list(rows))
 
     def by_value() -> dict[Value, list[Row]]:
@@ -99,24 +98,24 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
     return objects.kept((name, ordinal), by_value, _settings(name, objects)).get(value, ())
 
 
-def live_rows(name: str, settings: SessionSettings | None, now: datetime, *, is_operator: bool) -> list[Row]:
-    """The rows of one of the `LIVE_TABLES`."""
+def live_rows(name: str, settings: SessionSettings | None) -> list[Row]:
+    """The rows of `SETTINGS_TABLE` or `STATEMENTS_TABLE`."""
     if settings is None:
         return []
     rows: Sequence[Row]
     if name == SETTINGS_TABLE:
         columns, rows = settings.listed()
     else:
-        columns, rows = settings.live_rows(name, now, is_operator=is_operator)
-    return list(_completed(name, columns, rows))
+        columns, rows = settings.statement_rows()
+    return list(completed(name, columns, rows))
 
 
 def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
     filling = FILLINGS.get(name)
-    return iter(()) if filling is None else _completed(name, filling.columns, filling.rows(objects))
+    return iter(()) if filling is None else completed(name, filling.columns, filling.rows(objects))
 
 
-def _completed(name: str, columns: str, rows: Iterable[Row]) -> Iterator[Row]:
+def completed(name: str, columns: str, rows: Iterable[Row]) -> Iterator[Row]:
     """The rows with a value for every column. The given rows have only values for `columns`."""
     complete = _completer(name, columns)
     for row in rows:

@@ -151,6 +151,8 @@ class Builder:
                 return schema_changes.set_constraints(node)
             case plan.ChangeAccess(statement):
                 return change_access(statement)
+            case plan.Notify(channel, payload):
+                return operators.notifying(channel, payload)
             case plan.Nothing(tag):
                 return schema_changes.nothing(tag)
             case plan.ShowTables():

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from mynode.base.errors import InvariantViolation, QueryMemoryError
 from mynode.base.limits import MAX_QUERY_BYTES, MIB, ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
-from mynode.base.sql_errors import StatementTooComplexError
+from mynode.base.sql_errors import FeatureNotSupportedError, StatementTooComplexError
 from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -25,6 +25,7 @@ from mynode.sql.binding.names import use_types
 from mynode.sql.catalog.facts import CatalogFacts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.deferral import Deferral
+from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.plan.explain import Measure
 from mynode.sql.plan.result import Completion
@@ -126,6 +127,20 @@ class ExecutionContext(Struct):
         """The catalog as the transaction sees it. All of it enters the read set."""
         if self.transaction.record_reads:
             self.transaction.reads.add_range(CATALOG, CATALOG_END)
+        return self._loaded_catalog()
+
+    def backend(self) -> SessionBackend:
+        """The session that runs the statement. Raises `FeatureNotSupportedError` if there is none."""
+        if self.settings is None:
+            raise FeatureNotSupportedError("this statement can run only in a session")
+        return self.settings.backend
+
+    def present(self) -> datetime:
+        """The time on the clock."""
+        return self.now if self.clock is None else self.clock()
+
+    def unrecorded_catalog(self) -> Catalog:
+        """Like `catalog`, but nothing enters the read set."""
         return self._loaded_catalog()
 
     def _loaded_catalog(self) -> Catalog:

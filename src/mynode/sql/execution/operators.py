@@ -7,11 +7,13 @@ from typing import Final
 
 from mynode.base.pausing import empty
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
-from mynode.sql.catalog.tables import LIVE_TABLES, live_rows, system_rows, system_rows_with
+from mynode.sql.catalog.activity import ACTIVITY_COLUMNS, ACTIVITY_TABLE, activity_rows
+from mynode.sql.catalog.tables import LIVE_TABLES, completed, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf, in_batches
+from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
+from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
-from mynode.sql.functions.system import is_operator
+from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 
 _SEQUENCES_TABLE: Final = "pg_catalog.pg_sequences"
@@ -20,6 +22,16 @@ _SEQUENCES_TABLE: Final = "pg_catalog.pg_sequences"
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
     """Rows that are computed without an input."""
     return lambda context: in_batches(rows(context))
+
+
+def notifying(channel: str, payload: str) -> Execute:
+    """NOTIFY."""
+
+    def run(context: ExecutionContext) -> Completion:
+        notify(context, channel, payload)
+        return Completion("NOTIFY", -1)
+
+    return without_rows(run)
 
 
 def catalog_rows(name: str) -> Batches:
@@ -35,7 +47,10 @@ def _with_state(name: str, rows: Sequence[Row], context: ExecutionContext) -> It
 
 
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
-    return live_rows(name, context.settings, context.now, is_operator=is_operator(context))
+    if name == ACTIVITY_TABLE:
+        rows = [] if context.settings is None else context.backend().rows(None, context.present())
+        return list(completed(name, ACTIVITY_COLUMNS, activity_rows(rows, context.unrecorded_catalog())))
+    return live_rows(name, context.settings)
 
 
 def catalog_rows_with(name: str, ordinal: int, value: Callable[[ExecutionContext], Row]) -> Batches:

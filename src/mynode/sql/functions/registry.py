@@ -32,6 +32,7 @@ from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import extreme_of_enum
 from mynode.sql.functions.arithmetic import ARITHMETIC
 from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, functions_for
+from mynode.sql.functions.backends import BACKENDS
 from mynode.sql.functions.bits import BITS
 from mynode.sql.functions.catalog import CATALOG
 from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum
@@ -120,6 +121,7 @@ FUNCTIONS: Final = (
     *SEQUENCES,
     *SERIES,
     *SLEEPING,
+    *BACKENDS,
     *JSON_VALUES,
     *JSON_READING,
     *JSON_QUERIES,

@@ -176,11 +176,11 @@ SEQUENCES: Final = (
         nullable=True,
     ),
 )
-_NAMES: Final = frozenset(function.name for function in _CHANGING)
+_NAMES: Final = frozenset(function.name for function in _CHANGING) | {"pg_notify"}
 
 
 def calls_sequence(text: str, tree: ast.Statement) -> bool:
-    """Whether the statement calls `nextval` or `setval`. Then even a query changes something."""
+    """Whether the statement calls `nextval`, `setval` or `pg_notify`. Then even a query changes something."""
     lowered = text.lower()
     if not any(name in lowered for name in _NAMES):
         return False  # the fast path for nearly all statements

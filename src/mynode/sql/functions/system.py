@@ -18,16 +18,21 @@ from mynode.base.sql_errors import (
 from mynode.base.versions import SERVER_VERSION
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.roles import OPERATOR, identity
+from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
 from mynode.values.time_zones import to_local
-from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
+from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
 
 
 class SessionSettings(Protocol):
     """The settings of the session that runs the statement."""
 
     number: int
+
+    @property
+    def backend(self) -> SessionBackend:
+        """The session, as other sessions see it."""
 
     def get(self, name: str) -> str:
         """The value of a setting. Raises `UndefinedSettingError`."""
@@ -47,11 +52,8 @@ class SessionSettings(Protocol):
     def listed(self) -> tuple[str, list[Row]]:
         """The names of the columns, and the rows, of `pg_settings`."""
 
-    def live_rows(self, name: str, now: datetime, *, is_operator: bool) -> tuple[str, list[Row]]:
-        """The names of the columns, and the rows, of a system table about the running node."""
-
-    def cancel(self, number: int, *, is_operator: bool) -> bool:
-        """Cancel the statement of another session of the node. Returns whether there is such a session."""
+    def statement_rows(self) -> tuple[str, list[Row]]:
+        """The names of the columns, and the rows, of `pg_stat_statements`."""
 
 
 class _Context(CatalogContext, Protocol):
@@ -139,10 +141,6 @@ def _reload(context: _Context) -> bool:
     return True
 
 
-def _cancel(context: _Context, number: int) -> bool:
-    return settings_of(context).cancel(number, is_operator=is_operator(context))
-
-
 def is_operator(context: CatalogContext) -> bool:
     """Whether the current role may see and cancel the statements of all users."""
     return bool(context.facts().has_privilege("role", None, OPERATOR, "USAGE"))
@@ -171,8 +169,6 @@ SYSTEM: Final = (
         takes_context=True,
         volatile=True,
     ),
-    Function("pg_backend_pid", (), INTEGER, lambda context: settings_of(context).number, takes_context=True),
-    Function("pg_cancel_backend", (INTEGER,), BOOLEAN, _cancel, takes_context=True, volatile=True),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),

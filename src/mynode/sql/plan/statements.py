@@ -397,6 +397,13 @@ class CommentOn(Frozen):
     object: Schema | Table | View | Sequence
 
 
+class Notify(Frozen):
+    """Sends a notification when the transaction commits."""
+
+    channel: str
+    payload: str
+
+
 class SetConstraints(Frozen):
     """Sets when DEFERRABLE constraints are checked: at COMMIT if `deferred`, else at once. No `names` means ALL."""
 
@@ -436,4 +443,4 @@ CatalogChange: TypeAlias = (
 )
 """Changes of the schema that compute and check no rows, except for a new index."""
 SchemaPlan: TypeAlias = CatalogChange | CreateTableAs | AlterTable | Truncate
-Plan: TypeAlias = DataPlan | SchemaPlan | Explain | ShowTables | SetConstraints | ChangeAccess | Nothing
+Plan: TypeAlias = DataPlan | SchemaPlan | Explain | Notify | ShowTables | SetConstraints | ChangeAccess | Nothing

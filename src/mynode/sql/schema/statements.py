@@ -69,6 +69,8 @@ class Planner:
                 return plan.Nothing(command)
             case ast.SetConstraints(names, deferred):
                 return plan.SetConstraints(names, deferred)
+            case ast.Notify(channel, payload):
+                return plan.Notify(channel, payload)
             case ast.ShowColumns():
                 return self._show_columns(statement.table)
             case ast.ShowIndexes():

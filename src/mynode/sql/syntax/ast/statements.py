@@ -190,9 +190,25 @@ class Discard(Located):
     position: int
 
 
-class Unlisten(Located):
-    """`UNLISTEN * | channel`. It has no effect, because LISTEN is not supported."""
+class Listen(Located):
+    """`LISTEN channel`."""
 
+    channel: str
+    position: int
+
+
+class Unlisten(Located):
+    """`UNLISTEN * | channel`. `channel` is None for `*`."""
+
+    channel: str | None
+    position: int
+
+
+class Notify(Located):
+    """`NOTIFY channel [, 'payload']`."""
+
+    channel: str
+    payload: str
     position: int
 
 
@@ -224,6 +240,7 @@ StateControl: TypeAlias = (
     | Copy
     | DatabaseControl
     | Discard
+    | Listen
     | Unlisten
 )
 SessionControl: TypeAlias = StateControl | CursorControl | ExplainTrace
@@ -255,6 +272,7 @@ Statement: TypeAlias = (
     | ShowTables
     | ShowColumns
     | ShowIndexes
+    | Notify
     | SetConstraints
     | Maintain
     | AccessChange

@@ -50,10 +50,8 @@ REFUSED: Final = {
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),
     "DO": ("DO is", _PROGRAM),
     "IMPORT": ("IMPORT is", "Copy the data with COPY."),
-    "LISTEN": ("LISTEN is", "Poll a table for new rows."),
     "LOAD": ("LOAD is", None),
     "LOCK": ("LOCK is", "Transactions are serializable without it. To wait for others, use SELECT ... FOR UPDATE."),
-    "NOTIFY": ("NOTIFY is", "Insert a row into a table that other clients poll."),
     "REFRESH": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "SECURITY": ("SECURITY is", None),
 }

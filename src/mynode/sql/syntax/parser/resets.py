@@ -1,4 +1,4 @@
-"""DISCARD and UNLISTEN, which connection pools send before another client gets the connection."""
+"""DISCARD, which connection pools send before another client gets the connection."""
 
 from __future__ import annotations
 
@@ -18,11 +18,3 @@ def parse_discard(cursor: Cursor) -> ast.Discard:
     if cursor.token.value not in _PARTS:
         raise cursor.error("PLANS", "SEQUENCES", "TEMP")
     return ast.Discard(cursor.advance().value.upper().removesuffix("ORARY"), position)
-
-
-def parse_unlisten(cursor: Cursor) -> ast.Unlisten:
-    """`UNLISTEN * | channel`."""
-    position = cursor.advance().position
-    if not cursor.accept("*"):
-        cursor.name("a channel")
-    return ast.Unlisten(position)

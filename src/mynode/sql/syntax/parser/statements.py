@@ -19,9 +19,10 @@ from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.maintenance import parse_comment, parse_lock, parse_maintenance, parse_reindex
 from mynode.sql.syntax.parser.merging import parse_merge
 from mynode.sql.syntax.parser.names import parse_type
+from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
 from mynode.sql.syntax.parser.refused import refuse
-from mynode.sql.syntax.parser.resets import parse_discard, parse_unlisten
+from mynode.sql.syntax.parser.resets import parse_discard
 from mynode.sql.syntax.parser.roles import parse_grant, parse_reassign
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
 from mynode.sql.syntax.tokens import END
@@ -236,7 +237,9 @@ _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "fetch": parse_fetch,
     "move": parse_fetch,
     "copy": lambda cursor: parse_copy(cursor, _parse_data_statement),
+    "listen": parse_listen,
     "unlisten": parse_unlisten,
+    "notify": parse_notify,
     "comment": parse_comment,
     "reindex": parse_reindex,
     "reassign": parse_reassign,

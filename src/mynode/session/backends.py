@@ -1,0 +1,259 @@
+"""A session as others see it and reach it: its process id, its row in `pg_stat_activity`, and its notifications."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from mynode.base.errors import OperationRefusedError, QueryCanceledError, ShuttingDownError
+from mynode.base.ids import NodeId
+from mynode.base.limits import MIB
+from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.notifications import Channel, Notification, notify
+from mynode.session.api import TransactionStatus
+from mynode.session.listeners import Listener, Listeners, SendSignal
+from mynode.session.signals import Signal
+from mynode.session.statistics import Statistics
+from mynode.sql.functions.backends import BackendRow
+
+if TYPE_CHECKING:
+    from mynode.session.standing import Standing
+
+PIDS_PER_NODE: Final = 2**15
+"""Node 1 has the process ids below this number, node 2 the next ones, and so on. All fit into an INTEGER."""
+_QUERY_CHARS: Final = 1_024
+_STATES: Final = {
+    TransactionStatus.IDLE: "idle",
+    TransactionStatus.OPEN: "idle in transaction",
+    TransactionStatus.FAILED: "idle in transaction (aborted)",
+}
+_WAIT_EVENTS: Final = {
+    "Lock": ("Lock", "transactionid"),
+    "Claim": ("Lock", "transactionid"),
+    "Sleep": ("Timeout", "PgSleep"),
+    "Emit": ("Client", "ClientWrite"),
+    "Propose": ("IPC", "SyncRep"),
+    "OpenView": ("IPC", "ReadIndex"),
+    "OpenFreshView": ("IPC", "ReadIndex"),
+    **dict.fromkeys(("TakeNumbers", "ReadState", "WriteState"), ("IPC", "Sequence")),
+}
+"""The type and name of the wait event, by the class of an effect. Its attribute `wait_event` can refine the name."""
+
+
+def terminated() -> QueryCanceledError:
+    """The error for the next statement of a transaction that `pg_terminate_backend` has ended."""
+    return QueryCanceledError("the transaction was rolled back due to administrator command", hint="Run ROLLBACK.")
+
+
+def node_of(pid: int) -> NodeId:
+    """The node whose session has this process id, if any has."""
+    return pid // PIDS_PER_NODE + 1
+
+
+class Backends:
+    """The sessions of a node, by process id.
+
+    Attributes:
+        elsewhere: waits for the rows of other nodes' sessions: all of them, or the one with a process id.
+        signal_elsewhere: like `signal`, for a session of another node.
+        all_upgraded: returns whether all members can deliver notifications. The node sets these three.
+    """
+
+    def __init__(self, node_id: NodeId, statistics: Statistics) -> None:
+        self.node_id = node_id
+        self.statistics = statistics
+        self.listeners = Listeners()
+        self.elsewhere: Callable[[int | None], Sequence[BackendRow]] = lambda pid: ()
+        self.signal_elsewhere: Callable[[int, bool], bool] = lambda pid, terminates: False
+        self.all_upgraded: Callable[[], bool] = lambda: True
+        self.by_pid: dict[int, Backend] = {}
+        self._newest = 0
+
+    def new(self, standing: Standing) -> Backend:
+        """The backend of a new session. Process ids go round, so that one is reused as late as possible."""
+        while True:
+            self._newest = self._newest % (PIDS_PER_NODE - 1) + 1
+            pid = (self.node_id - 1) * PIDS_PER_NODE + self._newest
+            if pid not in self.by_pid:
+                self.by_pid[pid] = Backend(self, standing, pid)
+                return self.by_pid[pid]
+
+    def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
+        """The rows of all sessions of this node, or of one. The texts are cut so that all fit into one frame."""
+        found = [backend for backend in self.by_pid.values() if pid in (None, backend.pid)]
+        return [backend.row(now, min(_QUERY_CHARS, MIB // 4 // len(found))) for backend in found]
+
+    def signal(self, pid: int, terminates: bool) -> bool:
+        """Cancel the statement of a session of this node, or terminate it. Returns whether there is such a session."""
+        backend = self.by_pid.get(pid)
+        if backend is not None:
+            backend.cancel()
+            if terminates:
+                backend.terminate()
+        return backend is not None
+
+
+class Backend:
+    """One session. This is `sql.functions.backends.SessionBackend`.
+
+    Attributes:
+        sql: the running statement, or the last one.
+        is_running: whether it still runs.
+        took_s: how long the last statement has run.
+        elapsed_s: returns the time since the statement began.
+        effect: returns what the statement waits for.
+        cancel: requests its cancellation.
+        roll_back: requests the end of its transaction. The session's actor sets these four.
+        send: queues a signal for the client.
+        began, client_host: when the session began, and where its client is.
+    """
+
+    def __init__(self, backends: Backends, standing: Standing, pid: int) -> None:
+        self._backends = backends
+        self._standing = standing
+        self._listener: Listener | None = None
+        self.pid = pid
+        self.sql = ""
+        self.is_running = False
+        self.took_s = 0.0
+        self.elapsed_s: Callable[[], float] = float
+        self.effect: Callable[[], object] = _nothing
+        self.cancel: Callable[[], None] = _nothing
+        self.roll_back: Callable[[], None] = _nothing
+        self.send: SendSignal = _drop
+        self.began: datetime | None = None
+        self.client_host = ""
+
+    def attach(self, send: SendSignal, client_host: str, now: datetime) -> None:
+        """The session begins, for this client."""
+        self.send, self.client_host, self.began = send, client_host, now
+
+    def end(self) -> None:
+        """Call this at the end of the session."""
+        self._backends.by_pid.pop(self.pid, None)
+        if self._listener is not None:
+            self._listener.end(ShuttingDownError.of_node())
+
+    def terminate(self) -> None:
+        """A PostgreSQL connection closes when it gets the signal. A session of MyNode's own client goes on, as it does
+        after the loss of its node, without its transaction and its channels.
+        """
+        why = ShuttingDownError("terminating connection due to administrator command")
+        self.roll_back()
+        if self._listener is not None:
+            self._listener.end(why)
+        self.send(Signal.ending(why))
+
+    # --- pg_stat_activity ---------------------------------------------------------------------------------------------
+
+    def row(self, now: datetime, query_chars: int) -> BackendRow:
+        """The session's row."""
+        standing = self._standing
+        started = now - timedelta(seconds=self.elapsed_s()) if self.sql else None
+        state, changed, wait = _STATES[standing.transaction_status], started, ("Client", "ClientRead")
+        in_transaction_since = None if standing.block is None else standing.block.now
+        if self.is_running:
+            effect = self.effect()
+            kind, name = _WAIT_EVENTS.get(type(effect).__name__, ("", ""))
+            state, wait = "active", (kind, getattr(effect, "wait_event", name))
+            in_transaction_since = in_transaction_since or started
+        elif started is not None:
+            changed = started + timedelta(seconds=self.took_s)
+        return BackendRow(
+            *(self.pid, standing.database, standing.user, standing.get("application_name")[:_QUERY_CHARS]),
+            *(
+                self.client_host,
+                _us(self.began),
+                _us(in_transaction_since),
+                _us(started),
+                _us(changed),
+                wait[0],
+                wait[1],
+                state,
+            ),
+            query=self._backends.statistics.counts_of(self.sql).text[:query_chars],
+            held_bytes=0 if self._listener is None else self._listener.held_bytes,
+        )
+
+    def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
+        """The rows of all sessions of the cluster, or of one."""
+        backends = self._backends
+        rows = [
+            replace(row, wait_event_type="", wait_event="") if row.pid == self.pid else row
+            for row in backends.rows(pid, now)
+        ]
+        if pid is None or node_of(pid) != backends.node_id:
+            rows += backends.elsewhere(pid)
+        return sorted(rows, key=lambda row: row.pid)
+
+    def signal(self, pid: int, *, terminates: bool) -> bool:
+        """Like `Backends.signal`, for a session of any node."""
+        backends = self._backends
+        return (backends.signal if node_of(pid) == backends.node_id else backends.signal_elsewhere)(pid, terminates)
+
+    # --- notifications ------------------------------------------------------------------------------------------------
+
+    def notify(self, transaction: Transaction, channel: str, payload: str) -> None:
+        """See `relation.notifications.notify`. Also raises `OperationRefusedError` during an upgrade."""
+        if not self._backends.all_upgraded():
+            raise OperationRefusedError(
+                "notifications need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
+            )
+        if self._standing.block is None and not transaction.record_reads:
+            raise FeatureNotSupportedError(
+                "this query cannot send a notification, because it runs as a plain read",
+                hint="Run it in a transaction.",
+            )
+        notify(transaction, Notification(channel, payload, self.pid))
+
+    def listen(self, channel: Channel) -> None:
+        """Run LISTEN."""
+        self._forget_ended()
+        standing = self._standing
+        standing.use(standing.state.settings.listening(channel))
+        self._listener = self._listener or Listener(self._backends.listeners, self.send)
+        self._listener.collect(channel)
+
+    def unlisten(self, name: str | None) -> None:
+        """Run UNLISTEN, for all channels if `name` is None."""
+        settings = self._standing.state.settings
+        if settings.channels:
+            kept = frozenset(channel for channel in settings.channels if name not in (None, channel[1]))
+            self._standing.use(replace(settings, channels=kept))
+
+    def channels(self) -> list[str]:
+        """The names of the channels on which the session listens, as of its last commit."""
+        self._forget_ended()
+        block = self._standing.block
+        return sorted(name for _, name in (self._standing.state if block is None else block).settings.channels)
+
+    def settle(self) -> None:
+        """Call this before each final reply. It passes on the notifications that have waited for a transaction."""
+        if self._listener is not None:
+            self._forget_ended()
+        if self._listener is not None:
+            standing = self._standing
+            self._listener.settle(standing.state.settings.channels if standing.block is None else None)
+
+    def _forget_ended(self) -> None:
+        """A listener that has ended takes the session's channels with it, also those that a rollback restores."""
+        if self._listener is not None and self._listener.has_ended:
+            if self._standing.block is not None:
+                self._standing.block.settings = replace(self._standing.block.settings, channels=frozenset())
+            self._listener = None
+            self.unlisten(None)
+
+
+def _us(moment: datetime | None) -> int | None:
+    return moment and max(0, round(moment.timestamp() * 1_000_000))
+
+
+def _nothing() -> None:
+    return None
+
+
+def _drop(_: Signal) -> bool:
+    return True

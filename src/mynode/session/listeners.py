@@ -1,0 +1,114 @@
+"""LISTEN: takes the notifications of applied entries (`relation.notifications`) to the sessions of this node.
+
+A session's channels are part of its `Settings`, so that LISTEN and UNLISTEN take effect at COMMIT. A transaction can
+notify a channel on which it begins to listen. So a listener collects from the LISTEN on, holds what arrives while its
+transaction is open, and then passes on what the committed channels ask for.
+
+A listener never misses a notification silently. If it could, it ends with a `Signal` that says why.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, TypeAlias
+
+from mynode.base.errors import MyNodeError
+from mynode.base.limits import MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.mvcc.writeset import Write
+from mynode.relation.notifications import Channel, Notification, notifications_in
+from mynode.session.signals import Signal, lost, size_of
+
+SendSignal: TypeAlias = Callable[[Signal], bool]
+"""Queues a signal for a session's client. Returns False if the client has too many unread notifications."""
+_NONE: Final[frozenset[Channel]] = frozenset()
+
+
+class Listener:
+    """The notifications of one session.
+
+    Attributes:
+        held_bytes: the size of the notifications that wait for the end of its transaction.
+        has_ended: whether it has told its client that it may have missed something.
+    """
+
+    def __init__(self, listeners: Listeners, send: SendSignal) -> None:
+        self._listeners = listeners
+        self._send = send
+        self._collected = _NONE
+        self._is_holding = False
+        self._held: list[tuple[Channel, Notification]] = []
+        self.held_bytes = 0
+        self.has_ended = False
+
+    def collect(self, channel: Channel) -> None:
+        """A LISTEN has run, perhaps in a transaction."""
+        is_first = not self._collected
+        self._collect(self._collected | {channel})
+        if is_first:
+            self._pass_on(())
+
+    def _collect(self, channels: frozenset[Channel]) -> None:
+        by_channel = self._listeners.by_channel
+        for channel in channels - self._collected:
+            by_channel.setdefault(channel, {})[self] = None
+        for channel in self._collected - channels:
+            del by_channel[channel][self]
+            if not by_channel[channel]:
+                del by_channel[channel]
+        self._collected = channels
+
+    def settle(self, committed: frozenset[Channel] | None) -> None:
+        """A statement has ended. `committed` has the session's channels, or is None while it is in a transaction."""
+        self._is_holding = committed is None
+        if committed is None or (committed is self._collected and not self._held):
+            return
+        has_changed = bool(committed) != bool(self._collected)
+        self._collect(committed)
+        held, self._held, self.held_bytes = self._held, [], 0
+        if (wanted := [notification for channel, notification in held if channel in committed]) or has_changed:
+            self._pass_on(wanted)
+
+    def take(self, arrived: Sequence[tuple[Channel, Notification]]) -> None:
+        """These notifications were committed."""
+        notifications = [notification for _, notification in arrived]
+        if not self._is_holding:
+            self._pass_on(notifications)
+        elif self.held_bytes > MAX_UNREAD_NOTIFICATION_BYTES:
+            self.end(lost("too many arrived while the transaction was open"))
+        else:
+            self._held += arrived
+            self.held_bytes += size_of(notifications)
+
+    def _pass_on(self, notifications: Sequence[Notification]) -> None:
+        if not self._send(Signal(tuple(notifications), is_listening=bool(self._collected))):
+            self.end(lost("the client has not read them for too long"))
+
+    def end(self, why: MyNodeError) -> None:
+        """Stop listening, and tell the client why."""
+        if self._collected:
+            self._collect(_NONE)
+            self._held.clear()
+            self.has_ended = True
+            self._send(Signal.ending(why))
+
+
+class Listeners:
+    """The listeners of a node. `by_channel` has them in the order in which they began to listen."""
+
+    def __init__(self) -> None:
+        self.by_channel: dict[Channel, dict[Listener, None]] = {}
+
+    def deliver(self, entries: Iterable[Sequence[Write]]) -> None:
+        """Deliver the notifications of applied entries, given as the writes of each."""
+        arrived: dict[Listener, list[tuple[Channel, Notification]]] = {}
+        for writes in entries if self.by_channel else ():
+            for each in notifications_in(writes):
+                for listener in self.by_channel.get(each[0], ()):
+                    arrived.setdefault(listener, []).append(each)
+        for listener, its_own in arrived.items():
+            listener.take(its_own)
+
+    def end_all(self, why: str) -> None:
+        """The node cannot deliver all notifications."""
+        for listener in [listener for listeners in self.by_channel.values() for listener in listeners]:
+            listener.end(lost(why))

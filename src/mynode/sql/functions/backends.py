@@ -1,0 +1,153 @@
+"""Functions that look at other sessions of the cluster or send something to them, and `pg_stat_activity`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
+from functools import partial
+from typing import Annotated, Final, Protocol, TypeAlias
+
+from msgspec import Meta
+
+from mynode.base.frozen import Frozen
+from mynode.base.limits import MAX_TIME_MS, MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.base.pausing import wait_for
+from mynode.base.sql_errors import InsufficientPrivilegeError, NumericOutOfRangeError
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
+from mynode.relation.roles import OPERATOR, identity, reached
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.series import returning
+from mynode.sql.functions.sleeping import Sleep
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, TEXT, VOID
+
+_Time: TypeAlias = Annotated[int, Meta(ge=0, le=1000 * MAX_TIME_MS)]
+"""Microseconds since 1970."""
+_POLL_S: Final = 0.02
+
+
+class BackendRow(Frozen):
+    """What a node reports about a session. Most fields are columns of `pg_stat_activity`, with '' for NULL.
+
+    `held_bytes` is the size of the notifications that wait for the end of its transaction.
+    """
+
+    pid: Annotated[int, Meta(ge=0, lt=2**31)]
+    datname: str
+    usename: str
+    application_name: str
+    client_addr: str
+    backend_start: _Time | None
+    xact_start: _Time | None
+    query_start: _Time | None
+    state_change: _Time | None
+    wait_event_type: str
+    wait_event: str
+    state: str
+    query: str
+    held_bytes: int
+
+
+class SessionBackend(Protocol):
+    """The session that runs the statement; see `session.backends.Backend`."""
+
+    pid: int
+
+    def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
+        """The rows of all sessions of the cluster, or of one."""
+
+    def signal(self, pid: int, *, terminates: bool) -> bool:
+        """Cancel a session's statement, or terminate the session. Returns whether there is such a session."""
+
+    def notify(self, transaction: Transaction, channel: str, payload: str) -> None:
+        """Send a notification when the transaction commits."""
+
+    def channels(self) -> list[str]:
+        """The channels on which the session listens."""
+
+
+class BackendContext(Protocol):
+    """The part of the execution context that these functions need."""
+
+    transaction: Transaction
+    writer: Transaction | None
+
+    def backend(self) -> SessionBackend:
+        """The session. Raises `FeatureNotSupportedError` if there is none."""
+
+    def present(self) -> datetime:
+        """The time on the clock."""
+
+    def unrecorded_catalog(self) -> Catalog:
+        """The catalog."""
+
+
+def may_inspect(catalog: Catalog, user: str) -> bool:
+    """Whether the current role may see the statements of this user's sessions."""
+    who, roles = identity(), catalog.roles
+    role = roles.get(who.role)
+    if role is None or user == who.login:
+        return user == who.login
+    has = reached(roles, role)
+    return role.is_superuser or any(name in roles and roles[name].id in has for name in (OPERATOR, user))
+
+
+def _check_may_signal(catalog: Catalog, user: str, *, terminates: bool) -> None:
+    """As in PostgreSQL, but operators stand for `pg_signal_backend`, and may also cancel a superuser's statement."""
+    roles, who = catalog.roles, identity()
+    role, target = roles.get(who.role), roles.get(user)
+    what = "whose process is being terminated" if terminates else "whose query is being canceled"
+    if target is not None and target.is_superuser and user != who.login and not (role and role.is_superuser):
+        if terminates or role is None or roles[OPERATOR].id not in reached(roles, role):
+            what = "terminate superuser process" if terminates else "cancel superuser query"
+            raise InsufficientPrivilegeError(f"must be a superuser to {what}")
+    elif not may_inspect(catalog, user):
+        raise InsufficientPrivilegeError(f"must be a member of the role {what} or member of {OPERATOR}")
+
+
+def _signal(context: BackendContext, pid: int, timeout_ms: int = 0, *, terminates: bool) -> bool:
+    """With a timeout, the result says whether the session has ended by then."""
+    if timeout_ms < 0:
+        raise NumericOutOfRangeError('"timeout" must not be negative')
+    backend = context.backend()
+    found = backend.rows(pid, context.present()) if pid > 0 else []
+    if not found:
+        return False
+    _check_may_signal(context.unrecorded_catalog(), found[0].usename, terminates=terminates)
+    if not backend.signal(pid, terminates=terminates):
+        return False
+    if pid == backend.pid:
+        wait_for(Sleep(1.0))  # The statement ends during this wait.
+    for _ in range(0, timeout_ms, round(1000 * _POLL_S)):
+        wait_for(Sleep(_POLL_S))
+        if not backend.rows(pid, context.present()):
+            return True
+    return not timeout_ms
+
+
+def notify(context: BackendContext, channel: str | None, payload: str | None) -> str:
+    """NOTIFY and `pg_notify`."""
+    context.backend().notify(context.writer or context.transaction, channel or "", payload or "")
+    return ""
+
+
+def _queue_usage(context: BackendContext) -> float:
+    """How close the listener that holds the most notifications is to its limit."""
+    rows = context.backend().rows(None, context.present())
+    return min(1.0, max((row.held_bytes for row in rows), default=0) / MAX_UNREAD_NOTIFICATION_BYTES)
+
+
+def _channels(context: BackendContext) -> Iterator[str]:
+    return iter(context.backend().channels())
+
+
+_VOLATILE: Final = partial(Function, takes_context=True, volatile=True)
+BACKENDS: Final = (
+    Function("pg_backend_pid", (), INTEGER, lambda context: context.backend().pid, takes_context=True),
+    _VOLATILE("pg_cancel_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=False)),
+    _VOLATILE("pg_terminate_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=True)),
+    _VOLATILE("pg_terminate_backend", (INTEGER, BIGINT), BOOLEAN, partial(_signal, terminates=True)),
+    _VOLATILE("pg_notify", (TEXT, TEXT), VOID, notify, strict=False),
+    _VOLATILE("pg_notification_queue_usage", (), FLOAT, _queue_usage),
+    returning("pg_listening_channels", (), (("pg_listening_channels", TEXT),), _channels, takes_context=True),
+)

@@ -1,0 +1,220 @@
+"""LISTEN and NOTIFY across nodes, and what sessions can see of each other and do to each other."""
+
+import struct
+from contextlib import asynccontextmanager
+from random import Random
+
+import pytest
+import trio
+
+from mynode.base.errors import ConnectionFailedError, OperationRefusedError, QueryCanceledError
+from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterValueError
+from mynode.client.client import open_client
+from mynode.client.options import ClientOptions
+from mynode.mvcc.keyspace import MACHINE, NOTIFICATIONS
+from mynode.testing.in_process import InProcessCluster
+from tests.support.sql_sessions import SessionDatabase
+
+
+@asynccontextmanager
+async def sessions(nursery, **options):
+    """A cluster, and a session on each of its nodes, beginning with the leader."""
+    cluster = InProcessCluster(3, seed=1, nursery=nursery, **options)
+    await cluster.start_all()
+    leader = await cluster.leader()
+    async with open_client(cluster.transports(), ClientOptions(), random=Random(1)) as client:
+        yield cluster, [client.session(node=(leader - 1 + step) % 3) for step in range(3)]
+
+
+async def run(session, *statements):
+    return [(await session.execute(sql)).rows for sql in statements][-1]
+
+
+async def heard(session):
+    await trio.sleep(0.3)
+    return [f"{each.channel} {each.payload}".strip() for each in session.take_notifications()]
+
+
+async def pid_of(session):
+    return (await run(session, "SELECT pg_backend_pid()"))[0][0]
+
+
+def others_than(cluster, node):
+    return [other for other in cluster.nodes if other != node]
+
+
+async def test_notifications_follow_their_transactions(nursery, autojump_clock):
+    async with sessions(nursery) as (cluster, (first, second, listener)):
+        await run(listener, "LISTEN a", 'LISTEN "B"')
+        await run(first, "BEGIN", "NOTIFY a, 'z'", "NOTIFY b", 'NOTIFY "B"', "NOTIFY a, 'z'", "SAVEPOINT s")
+        await run(first, "NOTIFY a, 'undone'", "ROLLBACK TO s", "SELECT pg_notify('a', 'y')")
+        await run(second, "NOTIFY a, 'z'", "BEGIN", "NOTIFY a, 'never'", "ROLLBACK")
+        assert (await listener.notifications())[0].pid == await pid_of(second)
+        await run(first, "COMMIT")
+        await run(second, "BEGIN READ ONLY", "SELECT pg_notify('a', NULL)", "NOTIFY a, 'z'", "COMMIT")
+        assert await heard(listener) == ["a z", "B", "a y", "a", "a z"]
+        await run(first, "CREATE DATABASE other", "SET database = other", "NOTIFY a")
+        assert await heard(listener) == []
+        assert not any(list(node.newest_view.value.scan(NOTIFICATIONS, MACHINE)) for node in cluster.nodes.values())
+        for arguments in ("'', ''", "NULL, ''", "repeat('c', 64), ''", "'a', repeat('é', 4000)"):
+            with pytest.raises(InvalidParameterValueError):
+                await run(first, f"SELECT pg_notify({arguments})")
+
+
+async def test_listening_follows_its_transaction(nursery, autojump_clock):
+    async with sessions(nursery) as (_, (sender, listener, _)):
+        await run(listener, "BEGIN", "LISTEN a", "SAVEPOINT s", "LISTEN b", "ROLLBACK TO s", "NOTIFY a", "NOTIFY b")
+        assert await run(listener, "SELECT pg_listening_channels()") == []
+        await run(listener, "COMMIT")
+        assert [each.channel for each in listener.take_notifications()] == ["a"], "before the reply"
+        await run(listener, "RESET ALL", "BEGIN", "UNLISTEN *")
+        await run(sender, "NOTIFY a, 'held'")
+        assert await heard(listener) == []
+        assert await run(sender, "SELECT pg_notification_queue_usage() > 0") == [(True,)]
+        assert await run(listener, "ROLLBACK", "SELECT pg_listening_channels()") == [("a",)]
+        assert await heard(listener) == ["a held"]
+        await run(listener, "DISCARD ALL")
+        await run(sender, "NOTIFY a")
+        assert await heard(listener) == []
+
+
+async def test_concurrent_commits_keep_all_their_notifications(nursery, autojump_clock):
+    async with sessions(nursery) as (cluster, (first, second, _)):
+        await run(first, "LISTEN a")
+        await run(second, "LISTEN a")
+
+        async def send(session):
+            for _ in range(4):
+                await run(session, "BEGIN", "NOTIFY a, '2'", "NOTIFY a, '1'", "COMMIT")
+
+        async with open_client(cluster.transports()[:1], ClientOptions()) as client, trio.open_nursery() as senders:
+            for _ in range(5):
+                senders.start_soon(send, client.session())
+        await trio.sleep(0.3)
+        received = first.take_notifications()
+        assert [each.payload for each in received] == ["2", "1"] * 20
+        assert second.take_notifications() == received
+
+
+@pytest.mark.parametrize("fault", ["crash", "snapshot", "cut off", "overflow"])
+async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_clock, monkeypatch, fault):
+    async with sessions(nursery, checkpoint_entries=4, segment_bytes=1024) as (cluster, (sender, listener, _)):
+        node = await pid_of(listener) // 32768 + 1
+        await run(listener, "LISTEN a")
+        if fault == "crash":
+            await cluster.crash(node)
+            await cluster.start(node)
+        elif fault == "overflow":
+            monkeypatch.setattr("mynode.session.listeners.MAX_UNREAD_NOTIFICATION_BYTES", 100)
+            await run(listener, "BEGIN")
+            await run(sender, "NOTIFY a", "NOTIFY a")
+            await trio.sleep(0.3)
+            await run(listener, "ROLLBACK")
+        else:
+            cluster.network.partition([node], others_than(cluster, node))
+            await trio.sleep(3 if fault == "snapshot" else 13)
+            await run(sender, *[f"NOTIFY a, '{'x' * 500}'"] * (30 if fault == "snapshot" else 1))
+            await trio.sleep(1)
+            cluster.network.heal()
+        with trio.fail_after(5), pytest.raises(ConnectionFailedError, match="may have been lost"):
+            await listener.notifications()
+        assert await run(listener, "SELECT pg_listening_channels()") == []
+        await run(listener, "LISTEN a")
+        await run(sender, "NOTIFY a, 'again'")
+        assert await heard(listener) == ["a again"]
+
+
+async def test_notify_waits_for_the_upgrade_of_all_nodes(nursery, autojump_clock):
+    async with sessions(nursery) as (cluster, (session, _, _)):
+        for node in cluster.nodes.values():
+            node.standings.backends.all_upgraded = lambda: False
+        with pytest.raises(OperationRefusedError):
+            await run(session, "NOTIFY a")
+
+
+async def test_sessions_see_and_stop_each_other_across_nodes(nursery, autojump_clock):
+    async with sessions(nursery) as (cluster, (admin, sleeper, idle)):
+        pids = [await pid_of(session) for session in (admin, sleeper, idle)]
+        assert len(set(pids)) == 3
+        await run(idle, "CREATE TABLE t (a INTEGER)", "CREATE ROLE eve", "BEGIN", "INSERT INTO t VALUES (1)")
+
+        async def sleep():
+            with pytest.raises(QueryCanceledError, match="user request"):
+                await run(sleeper, "SELECT pg_sleep(20)")
+
+        async with trio.open_nursery() as tasks:
+            tasks.start_soon(sleep)
+            await trio.sleep(1)
+            activity = "SELECT pid, state, wait_event, xact_start <= query_start FROM pg_stat_activity"
+            assert set(await run(admin, activity)) == {
+                (pids[0], "active", None, True),
+                (pids[1], "active", "PgSleep", True),
+                (pids[2], "idle in transaction", "ClientRead", True),
+            }
+            assert await run(admin, f"SELECT pg_cancel_backend({pids[1]}), pg_cancel_backend(-1)") == [(True, False)]
+        assert await run(admin, f"SELECT pg_terminate_backend({pids[2]})") == [(True,)]
+        with pytest.raises(QueryCanceledError, match="administrator"):
+            await run(idle, "COMMIT")
+        assert await run(idle, "TABLE t") == []
+        await cluster.crash(pids[1] // 32768 + 1)
+        assert len(await run(admin, activity)) == 2
+        began = trio.current_time()
+        assert len(await run(admin, activity)) == 2
+        assert trio.current_time() - began < 0.2, "no second wait for the node that is down"
+
+
+class Wire:
+    """Just enough of PostgreSQL's protocol."""
+
+    def __init__(self, stream):
+        self.stream, self.buffer = stream, b""
+
+    async def until(self, last):
+        """The bodies of the messages up to one of this type, by type."""
+        found = {}
+        while last not in found:
+            while len(self.buffer) < 5 or len(self.buffer) <= (length := struct.unpack_from(">I", self.buffer, 1)[0]):
+                self.buffer += await self.stream.receive_some()
+            found[self.buffer[:1]], self.buffer = self.buffer[5 : length + 1], self.buffer[length + 1 :]
+        return found
+
+    async def query(self, sql, until=b"Z"):
+        await self.stream.send_all(b"Q" + struct.pack(">I", len(sql) + 5) + sql.encode() + b"\0")
+        return await self.until(until) if until else None
+
+
+async def connected(cluster, user="mynode"):
+    wire, start = Wire(await cluster.connect_postgres()), f"\0\3\0\0user\0{user}\0database\0mynode\0\0".encode()
+    await wire.stream.send_all(struct.pack(">I", len(start) + 4) + start)
+    return wire, int.from_bytes((await wire.until(b"Z"))[b"K"][:4], "big")
+
+
+async def test_postgresql_clients_are_notified_and_terminated(nursery, autojump_clock):
+    async with sessions(nursery) as (cluster, (admin, _, _)):
+        with trio.fail_after(10):
+            (listener, pid), (sleeper, sleeper_pid) = await connected(cluster), await connected(cluster)
+            own = await listener.query("LISTEN a; NOTIFY a, 'own'")
+            assert own[b"A"] == struct.pack(">I", pid) + b"a\0own\0"
+            await run(admin, "NOTIFY a, 'idle'")
+            assert (await listener.until(b"A"))[b"A"].endswith(b"a\0idle\0")
+            await sleeper.query("SELECT pg_sleep(100)", until=None)
+            await trio.sleep(0.1)
+            for wire, target in ((listener, pid), (sleeper, sleeper_pid)):
+                assert await run(admin, f"SELECT pg_terminate_backend({target}, 1000)") == [(True,)]
+                assert b"FATAL\0C57P01" in (await wire.until(b"E"))[b"E"]
+
+
+def test_who_may_signal_whom():
+    database = SessionDatabase()
+    admin = database.session()
+    for sql in ("CREATE USER ada", "CREATE USER bob", "CREATE USER eve", "GRANT ada TO bob"):
+        admin.execute(sql)
+    ada, bob, eve = (database.session(user=name) for name in ("ada", "bob", "eve"))
+    assert bob.execute("SELECT pg_terminate_backend(2)") == [(True,)]
+    for session, target in ((ada, 3), (eve, 2), (bob, 1)):
+        with pytest.raises(InsufficientPrivilegeError):
+            session.execute(f"SELECT pg_cancel_backend({target})")
+    admin.execute("GRANT mynode_operator TO eve")
+    assert eve.execute("SELECT pg_terminate_backend(2)") == [(True,)]
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("SELECT pg_terminate_backend(1)")
