@@ -2,6 +2,7 @@
 
 import struct
 from contextlib import asynccontextmanager
+from functools import partial
 from random import Random
 
 import pytest
@@ -12,6 +13,7 @@ from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterV
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.mvcc.keyspace import MACHINE, NOTIFICATIONS
+from mynode.raft.config import RaftConfig
 from mynode.testing.in_process import InProcessCluster
 from tests.support.sql_sessions import SessionDatabase
 
@@ -98,6 +100,8 @@ async def test_concurrent_commits_keep_all_their_notifications(nursery, autojump
 
 @pytest.mark.parametrize("fault", ["crash", "snapshot", "cut off", "overflow"])
 async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_clock, monkeypatch, fault):
+    monkeypatch.setattr("mynode.node.node.RaftConfig", partial(RaftConfig, follower_patience_ticks=40))
+    monkeypatch.setattr("mynode.actors.errands.LEADERLESS_S", 1 if fault == "cut off" else 100)
     async with sessions(nursery, checkpoint_entries=4, segment_bytes=1024) as (cluster, (sender, listener, _)):
         node = await pid_of(listener) // 32768 + 1
         await run(listener, "LISTEN a")
@@ -112,9 +116,10 @@ async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_c
             await run(listener, "ROLLBACK")
         else:
             cluster.network.partition([node], others_than(cluster, node))
-            await trio.sleep(3 if fault == "snapshot" else 13)
-            await run(sender, *[f"NOTIFY a, '{'x' * 500}'"] * (30 if fault == "snapshot" else 1))
-            await trio.sleep(1)
+            await trio.sleep(3)
+            for _ in range(3 if fault == "snapshot" else 1):
+                await run(sender, *[f"NOTIFY a, '{'x' * 1000}'"] * 5)
+                await trio.sleep(1)
             cluster.network.heal()
         with trio.fail_after(5), pytest.raises(ConnectionFailedError, match="may have been lost"):
             await listener.notifications()

@@ -17,6 +17,9 @@
 | hot_lane       | `LaneTask`       | lane_router                    | `LANE_INBOX`           | refused             |
 | peer_link ×n   | `PeerBatch`      | raft, lane_router, hot_lane,   | `PEER_OUTBOX_MESSAGES` | dropped             |
 |                |                  | timekeeper                     |                        |                     |
+| errands        | errands, results | sql_session, services (peers), | two for each session   | asked again later   |
+|                |                  | numbers                        | of the cluster         |                     |
+| numbers        | `NumberMessage`  | errands                        | one for each           | asked again later   |
 | timekeeper     | nothing          |                                |                        |                     |
 | sweeper        | nothing          |                                |                        |                     |
 
