@@ -57,6 +57,9 @@ def node(
     servers.node(config, follow_stdin=follow_stdin)
 
 
+_Spreadsheet = Annotated[
+    bool, typer.Option("--spreadsheet", help="Write CSV, with ' before texts that a spreadsheet would run as formulas.")
+]
 _Addresses: TypeAlias = Annotated[
     list[str] | None,
     typer.Argument(metavar="HOST:PORT", help="The nodes; by default 127.0.0.1:9601 to :9605.", show_default=False),
@@ -159,6 +162,7 @@ def sql(
     ] = None,
     keep_going: Annotated[bool, typer.Option(help="In a script, continue after a statement has failed.")] = False,
     database: Annotated[str, typer.Option("--database", "-d", help="The database to use.")] = "mynode",
+    spreadsheet: _Spreadsheet = False,
 ) -> None:
     """Open the SQL shell, or run statements from -c, -f or standard input."""
     from mynode.shell.main import ShellOptions, run_shell
@@ -166,7 +170,8 @@ def sql(
     if embedded is not None and addresses:
         raise ConfigError("--embedded cannot be combined with addresses")
     target = _joined(addresses) if embedded is None else f"file:{embedded}"
-    options = ShellOptions(target, command, file, output_format, keep_going, database)
+    output_format = "csv" if spreadsheet and output_format == "table" else output_format
+    options = ShellOptions(target, command, file, output_format, keep_going, database, spreadsheet)
     raise typer.Exit(run_shell(options))
 
 
@@ -184,12 +189,15 @@ def export(
         Path | None, typer.Option(help="Export this data directory with a node in this process.", show_default=False)
     ] = None,
     database: Annotated[str, typer.Option("--database", "-d", help="The database to export.")] = "mynode",
+    spreadsheet: _Spreadsheet = False,
 ) -> None:
     """Export a consistent snapshot of a database as SQL or CSV."""
     from mynode.shell.export import export as export_database
 
     target = _joined(addresses) if embedded is None else f"file:{embedded}"
-    raise typer.Exit(export_database(target, database, output, output_format))
+    raise typer.Exit(
+        export_database(target, database, output, "csv" if spreadsheet else output_format, for_spreadsheet=spreadsheet)
+    )
 
 
 @app.command()

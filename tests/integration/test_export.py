@@ -18,6 +18,11 @@ CREATE SEQUENCE far.down INCREMENT -2 MINVALUE -9 CYCLE;
 CREATE TABLE far.city (id SERIAL, mood far.mood);
 CREATE TABLE "../outside" (a far.age);
 INSERT INTO far.city (mood) VALUES ('bad');
+CREATE TABLE "user" ();
+COPY "user" FROM stdin;
+
+
+\.
 CREATE VIEW z_view AS SELECT * FROM city WHERE id > 1;
 CREATE VIEW a_view AS SELECT name FROM z_view;
 COPY city (name) FROM stdin;
@@ -30,7 +35,8 @@ COPY "A tree" FROM stdin CSV;
 \.
 """
 
-EXPORTED = r"""CREATE SCHEMA far;
+EXPORTED = r"""SET search_path = public;
+CREATE SCHEMA far;
 CREATE TYPE far.mood AS ENUM ('it''s fine', 'bad');
 CREATE DOMAIN far.age AS integer DEFAULT 1 NOT NULL CONSTRAINT born CHECK ((VALUE > 0));
 CREATE SEQUENCE far.city_id_seq AS integer START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647;
@@ -55,6 +61,8 @@ CREATE TABLE far.city (
 CREATE TABLE "../outside" (
     a far.age
 );
+CREATE TABLE "user" (
+);
 COPY city (id, name) FROM stdin;
 1	Berlin
 2	tab\tand \\ back
@@ -66,10 +74,14 @@ COPY "A tree" (city, kinds, at) FROM stdin;
 COPY far.city (id, mood) FROM stdin;
 1	bad
 \.
+COPY "user" FROM stdin;
+
+
+\.
 CREATE INDEX by_date ON public."A tree" USING btree (at);
-SELECT setval('city_id_seq', 32, true);
+SELECT setval('city_id_seq', 2, true);
 ALTER SEQUENCE far.city_id_seq OWNED BY far.city.id;
-SELECT setval('far.city_id_seq', 16, true);
+SELECT setval('far.city_id_seq', 1, true);
 SELECT setval('far.down', -1, false);
 ALTER TABLE "A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city) REFERENCES city(id) ON DELETE CASCADE;
 CREATE VIEW z_view AS SELECT city.id, city.name FROM city WHERE id > 1;
@@ -91,9 +103,15 @@ async def test_an_export_can_be_loaded_and_exported_again(tmp_path: Path) -> Non
     assert first.read_text("utf-8") == EXPORTED
     await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(first))
     await succeed("export", "--embedded", str(tmp_path / "two"), "-o", str(second))
-    assert second.read_text("utf-8").replace("33, false", "32, true").replace("17, false", "16, true") == EXPORTED
+    assert second.read_text("utf-8") == EXPORTED
     await succeed("export", "--embedded", str(tmp_path / "two"), "--format", "csv", "-o", str(tmp_path / "csv"))
-    assert {file.stem for file in (tmp_path / "csv").iterdir()} == {"city", "A tree", "far.city", "..%2Foutside"}
+    assert {file.stem for file in (tmp_path / "csv").iterdir()} == {
+        "city",
+        "A tree",
+        "far.city",
+        "..%2Foutside",
+        "user",
+    }
     assert (tmp_path / "csv" / "A tree.csv").read_text("utf-8") == 'city,kinds,at\n1,"{""a,b"",NULL}",2030-01-31\n2,,\n'
 
 
@@ -127,10 +145,8 @@ COPY t FROM stdin;
     assert code == 1
     assert said.splitlines() == [
         "CREATE TABLE",
-        'ERROR:  invalid input syntax for type integer: "two" (COPY t, line 2) (SQLSTATE 22P02)',
+        'ERROR:  invalid input syntax for type integer: "two" (COPY t, line 2, column id) (SQLSTATE 22P02)',
         'ERROR:  relation "nothing" does not exist (SQLSTATE 42P01)',
-        "LINE 1: COPY nothing FROM stdin",
-        "                      ^",
         "COPY 1",
         "name,id",
         "four,4",
@@ -140,6 +156,41 @@ COPY t FROM stdin;
         "4\tfour",
         "COPY 1",
     ]
+
+
+async def test_files_as_people_save_them(tmp_path: Path) -> None:
+    attempts = [
+        (b"\xef\xbb\xbfAda,1,\r\n\r\n", "csv"),
+        ("Bob\t2\t\r\n".encode("utf-16"), "null ''"),
+        (b"name,price,day\rJos\xe9,3,\r", "csv header"),
+        (b"name,price,day\rJos\xe9,3,\r", "csv header encoding 'win1252'"),
+        (b"Prices\n\nName,Price,Day\nEve,4,\n", "csv header"),
+        (b"Prices\n\nName,Price,Day\nEve,4,\n", "csv header 3"),
+        (b"=A1;1.005,5;03.04.2026\n", "csv"),
+        (b"=A1;1.005,5;03.04.2026\n", "csv delimiter ';'"),
+        (b"=A1;1.005,5;03.04.2026\n", "csv delimiter ';' decimal ','"),
+    ]
+    lines = ["CREATE TABLE t (name text, price numeric, day date);"]
+    for number, (data, options) in enumerate(attempts):
+        (tmp_path / f"{number}.csv").write_bytes(data)
+        lines.append(f"\\copy t from '{tmp_path}/{number}.csv' {options}")
+    (tmp_path / "short.csv").write_text("Kim,6,\nshort\n")
+    lines += ["SET datestyle = dmy;", lines[-1], "BEGIN;", f"\\copy t from '{tmp_path}/short.csv' csv", "COMMIT;"]
+    (tmp_path / "script.sql").write_text("\n".join([*lines, "SELECT *, -price AS owed FROM t;"]))
+    data = ("--embedded", str(tmp_path / "data"))
+    _, said = await run_mynode("sql", *data, "--keep-going", "--spreadsheet", "-f", str(tmp_path / "script.sql"))
+    assert re.findall(r"\(COPY t, ([^)]*)\).*\n(?:HINT: .*?([A-Z]{6,}|datestyle))?", said) == [
+        ("line 2", "ENCODING"),
+        ("line 3", "HEADER"),
+        ("line 1", "DELIMITER"),
+        ("line 1, column price", "DECIMAL"),
+        ("line 1", "datestyle"),
+        ("line 2", ""),
+    ]
+    rows = "Ada,1,,-1\nBob,2,,-2\nJosé,3,,-3\nEve,4,,-4\n'=A1,1005.5,2026-04-03,-1005.5\n"
+    assert said.endswith(f"name,price,day,owed\n{rows}")
+    assert "--spreadsheet" in await succeed("export", *data, "--format", "csv", "-o", str(tmp_path / "plain"))
+    assert (tmp_path / "plain" / "t.csv").read_text("utf-8").endswith("\n=A1,1005.5,2026-04-03\n")
 
 
 async def test_a_dump_names_each_missing_feature_once(tmp_path: Path) -> None:

@@ -84,6 +84,7 @@ def _configure_structlog(level: LogLevel, log_format: LogFormat, descriptor: int
             structlog.contextvars.merge_contextvars,
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="%H:%M:%S.%f" if console else "iso", utc=not console),
+            _escape_controls,
             *_renderers(log_format, colors=is_terminal),
         ],
         wrapper_class=structlog.make_filtering_bound_logger(logging.getLevelNamesMapping()[level.upper()]),
@@ -98,6 +99,15 @@ def log_warnings_only() -> None:
     """
     if not structlog.is_configured():
         _configure_structlog("warning", "auto", descriptor=2)
+
+
+def _escape_controls(_: object, __: str, event: structlog.typing.EventDict) -> structlog.typing.EventDict:
+    """Escape the control characters in all texts. Strangers choose some of them, such as the name of a failed login."""
+    for key, value in event.items():
+        if isinstance(value, str) and not value.isprintable():
+            kept = "\n" if key == "exception" else ""
+            event[key] = "".join(each if each.isprintable() or each in kept else ascii(each)[1:-1] for each in value)
+    return event
 
 
 def _renderers(log_format: LogFormat, *, colors: bool) -> list[structlog.typing.Processor]:

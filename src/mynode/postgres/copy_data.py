@@ -6,24 +6,29 @@
 | csv    | `1,"two, with a comma",`                               | nothing   | after the last line, or at `\\.` |
 | binary | count (2 bytes), then each value's length and bytes    | length -1 | the count -1                    |
 
+Lines end with LF, CR or both. As in PostgreSQL, all rows must end as the first does.
+
 Binary data begins with a signature of 11 bytes, 4 bytes of flags, and the length of an extension of the header.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from struct import Struct
-from typing import Final, TypeAlias
+from typing import Final, NoReturn, TypeAlias
 
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
 from mynode.base.sql_errors import (
     BadCopyFileFormatError,
     CharacterNotInRepertoireError,
+    InvalidTextRepresentationError,
     ProgramLimitExceededError,
     UndefinedColumnError,
+    UntranslatableCharacterError,
 )
 from mynode.sql.syntax import ast
+from mynode.values.text import shortened
 
 Fields: TypeAlias = tuple[str | None, ...] | tuple[bytes | None, ...]
 """The values of a row as they are in the data: texts, or bytes in the binary format. None is NULL."""
@@ -37,13 +42,23 @@ _END: Final = _COUNT.pack(-1)
 _ESCAPED: Final = re.compile(rb"\\(?:([0-7]{1,3})|x([0-9A-Fa-f]{1,2})|([\0-\xff])|$)")
 _MEANT: Final = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}
 _WRITTEN: Final = {meant: b"\\" + letter for letter, meant in _MEANT.items()}
+_NUMBERS: Final = {
+    mark: re.compile(
+        rf"\s*([-+]?)(\d*|\d{{1,3}}(?:[{other}' \u00a0\u202f]\d{{3}})+)(?:[{mark}](\d*))?([eE][-+]?\d+)?\s*"
+    )
+    for mark, other in (",.", ".,")
+}
+"""For each decimal mark, a number whose digits may be in groups of three."""
+_LINE_ENDS: Final = {"\n": "LF", "\r": "CR", "\r\n": "CR LF"}
 
 
-def reader_for(options: ast.CopyOptions, columns: Sequence[str]) -> TextReader | BinaryReader:
-    """The reader for the data of a COPY FROM into these columns. Raises `UndefinedColumnError`."""
+def reader_for(
+    options: ast.CopyOptions, columns: Sequence[str], numbers: Collection[int] = (), *, skips_blank: bool = False
+) -> TextReader | BinaryReader:
+    """The reader for the data of a COPY FROM into these columns. See `TextReader`. Raises `UndefinedColumnError`."""
     if options.format is ast.CopyFormat.BINARY:
         return BinaryReader(len(columns))
-    return TextReader(options, columns)
+    return TextReader(options, columns, numbers, skips_blank=skips_blank)
 
 
 class TextReader:
@@ -53,23 +68,43 @@ class TextReader:
         for fields in reader.rows():
             ...  # `reader.line` is the line on which this row ends
 
+    Args:
+        numbers: the ordinals of the columns to which the option DECIMAL applies.
+        skips_blank: whether to skip blank lines. With a single column they are rows, and stay.
+
     Attributes:
         line: the number of the last line that was read, from 1.
 
     Invariant: it contains at most one incomplete line or quoted value, and the lines that `rows` has not returned yet.
     """
 
-    def __init__(self, options: ast.CopyOptions, columns: Sequence[str]) -> None:
+    def __init__(
+        self,
+        options: ast.CopyOptions,
+        columns: Sequence[str],
+        numbers: Collection[int] = (),
+        *,
+        skips_blank: bool = False,
+    ) -> None:
         self.line = 0
+        self._numbers = numbers if options.decimal else ()
+        self._skips_blank = skips_blank and len(columns) > 1
+        self._header_rows = options.header_rows
         self._options = options
         self._columns = columns
         self._is_csv = options.format is ast.CopyFormat.CSV
         self._data = bytearray()
-        self._has_line = False
-        """Whether `_data` contains a line end. Searching all of it for every piece would take quadratic time."""
+        self._searched = 0
+        """How much of `_data` is known to have no line end. Searching it for every piece would take quadratic time."""
         self._is_at_end = False
         self._has_ended = False
-        self._ends_with_cr: bool | None = None
+        self._line_end = ""
+        """How the first row ends; empty until that is known."""
+        self._is_first_open = False
+        """Whether `_searched` is inside quotes, until then."""
+        self._is_unended = False
+        """Whether the line is the last, and has no line end."""
+        self._blanks = " \r".replace(options.delimiter, "")
         self._begun: list[str] = []
         """The first lines of a row that continues, because a line end in it is quoted or escaped."""
         self._begun_bytes = 0
@@ -91,7 +126,6 @@ class TextReader:
         """Add the next piece of data."""
         if not self._has_ended:
             self._data += data
-            self._has_line = self._has_line or b"\n" in data
 
     def end(self) -> None:
         """All data has arrived. What is left is the last line, even without a line end."""
@@ -100,44 +134,79 @@ class TextReader:
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError` or `CharacterNotInRepertoireError`."""
         for line in self._lines():
-            self.line += 1
             if not self._begun and line in ("\\.", "\\.\r"):
                 self._has_ended = True
                 self._data.clear()
                 return
-            if (whole := self._whole(line)) is None:
+            if (row := self._whole(line)) is None:
                 continue
-            whole = self._without_cr(whole)
-            if self.line == 1 and self._options.header is not ast.CopyHeader.NONE:
-                self._check_header(self._split(whole))
-                continue
-            yield self._checked(self._split(whole), whole)
+            if self._line_end == "\r\n":
+                row = row.removesuffix("\r") if row.endswith("\r") or self._is_unended else self._wrong_end("\n")
+            if self._header_rows:
+                self._header_rows -= 1
+                if not self._header_rows:
+                    self._check_header(self._split(row))
+            elif not self._skips_blank or row.strip(self._blanks):
+                yield self._checked(self._split(row))
         if self._is_at_end and self._begun:
+            self.line -= len(self._begun) - 1
             raise BadCopyFileFormatError("unterminated CSV quoted field")
 
     def _lines(self) -> Iterator[str]:
-        if not (self._has_line or (self._is_at_end and self._data)):
-            if len(self._data) > MAX_REQUEST_FRAME_BYTES:
-                raise ProgramLimitExceededError(
-                    f"a line of the COPY data has more than {MAX_REQUEST_FRAME_BYTES:,} bytes"
-                )
-            return
-        self._has_line = False
-        end = len(self._data) if self._is_at_end else self._data.rfind(b"\n") + 1
+        """The complete lines, without their LF, or without their CR if rows end with CR alone."""
+        self._line_end = self._line_end or self._first_line_end()
+        last = self._line_end[-1:].encode()
+        end = self._data.rfind(last, self._searched) + 1 if last else 0
         data = bytes(self._data[:end])
         del self._data[:end]
-        lines = data.removesuffix(b"\n").split(b"\n")
-        del data
-        for line in lines:
-            if self._has_ended:
-                return
-            yield _decoded(line)
+        if last:
+            self._searched = len(self._data)
+        if len(self._data) > MAX_REQUEST_FRAME_BYTES:
+            self.line += 1
+            raise ProgramLimitExceededError(f"a line of the COPY data has more than {MAX_REQUEST_FRAME_BYTES:,} bytes")
+        for line in data.split(last)[:-1] if data else ():
+            self.line += 1
+            yield _decoded(line, self._options.encoding)
+        if self._is_at_end and self._data:
+            self.line += 1
+            self._is_unended = True
+            data, self._data = bytes(self._data), bytearray()
+            yield _decoded(data, self._options.encoding)
 
-    def _without_cr(self, row: str) -> str:
-        """The row without the CR at its end. If the first row ends with CR and LF, all others must, too."""
-        if self._ends_with_cr is None:
-            self._ends_with_cr = row.endswith("\r")
-        return row.removesuffix("\r") if self._ends_with_cr else row
+    def _first_line_end(self) -> str:
+        """The first line end that is neither quoted nor escaped; empty if more data is needed to tell."""
+        data, quote = self._data, self._options.quote.encode() if self._is_csv else b""
+        escape = self._options.escape.encode() if self._is_csv else b"\\"
+        special = re.compile(b"[\r\n" + re.escape(quote + escape) + b"]")
+        while (found := special.search(data, self._searched)) is not None:
+            at, byte, following = found.start(), bytes(found[0]), bytes(data[found.end() : found.end() + 1])
+            if not following and not self._is_at_end and byte != b"\n":
+                self._searched = at
+                return ""
+            self._searched = at + 1
+            if byte == escape and (not self._is_csv or (self._is_first_open and following in (quote, escape))):
+                self._searched += 1
+            elif byte == quote:
+                self._is_first_open = not self._is_first_open
+            elif byte in b"\r\n" and not self._is_first_open:
+                self._searched = 0
+                return "\r\n" if byte + following == b"\r\n" else byte.decode()
+        self._searched = 0 if self._is_at_end else max(self._searched, len(data))
+        return "\n" if self._is_at_end else ""
+
+    def _wrong_end(self, found: str) -> NoReturn:
+        what = "carriage return" if found == "\r" else "newline"
+        remedy = "put the field in quotes" if self._is_csv else f"write it as {found.encode('unicode_escape').decode()}"
+        raise BadCopyFileFormatError(
+            f"{'unquoted' if self._is_csv else 'literal'} {what} found in data",
+            hint=f"All lines must end as the first one does, with {_LINE_ENDS[self._line_end]}. "
+            f"If this is data, {remedy}.",
+        )
+
+    def _check_ends(self, plain: str) -> None:
+        """Check that a part of a row that is neither quoted nor escaped has no line end."""
+        if "\r" in plain or "\n" in plain:
+            self._wrong_end("\r" if "\r" in plain else "\n")
 
     def _whole(self, line: str) -> str | None:
         """The row that ends with this line; None if it continues on the next one."""
@@ -147,7 +216,7 @@ class TextReader:
         self._begun.append(line)
         self._begun_bytes += len(line)
         if not goes_on:
-            whole = "\n".join(self._begun)
+            whole = self._line_end[-1].join(self._begun)
             self._begun.clear()
             self._begun_bytes = 0
             return whole
@@ -173,8 +242,8 @@ class TextReader:
 
     def _split_text(self, row: str) -> list[str | None]:
         delimiter, null = self._options.delimiter, self._options.null
-        if "\r" in row:
-            raise BadCopyFileFormatError("literal carriage return found in data", hint='Use "\\r" for it.')
+        if "\r" in row or "\n" in row:
+            self._check_ends(re.sub(r"(?s)\\.", "", row))
         fields = row.split(delimiter)
         if "\\" not in row:
             return [None if field == null else field for field in fields]
@@ -192,6 +261,7 @@ class TextReader:
     def _split_csv(self, row: str) -> list[str | None]:
         delimiter, quote, null = self._options.delimiter, self._options.quote, self._options.null
         if quote not in row:
+            self._check_ends(row)
             return [
                 None if field == null and index not in self._not_null else field
                 for index, field in enumerate(row.split(delimiter))
@@ -202,6 +272,8 @@ class TextReader:
             text, is_quoted = "", False
             while (found := self._piece.match(row, at)) is not None:
                 quoted, plain = found.groups()
+                if quoted is None:
+                    self._check_ends(plain)
                 text += plain if quoted is None else self._escaped.sub(r"\1", quoted)
                 is_quoted |= quoted is not None
                 at = found.end()
@@ -212,13 +284,31 @@ class TextReader:
                 return fields
             at += 1
 
-    def _checked(self, fields: list[str | None], row: str) -> Fields:
+    def _checked(self, fields: list[str | None]) -> Fields:
         wanted = len(self._columns)
+        if not wanted and fields in ([""], [None]):
+            return ()
         if len(fields) > wanted:
             raise BadCopyFileFormatError("extra data after last expected column")
         if len(fields) < wanted:
             raise BadCopyFileFormatError(f'missing data for column "{self._columns[len(fields)]}"')
+        for at in self._numbers:
+            fields[at] = self._number(fields[at], self._columns[at])
         return tuple(fields)
+
+    def _number(self, text: str | None, column: str) -> str | None:
+        """A number in the notation of the option DECIMAL, as SQL writes it."""
+        if text is None:
+            return text
+        mark = self._options.decimal
+        if (found := _NUMBERS[mark].fullmatch(text)) is not None:
+            sign, whole, fraction, exponent = found.groups()
+            return f"{sign}{''.join(filter(str.isdecimal, whole))}{f'.{fraction}' if fraction else ''}{exponent or ''}"
+        if "." in text or "," in text:
+            raise InvalidTextRepresentationError(
+                f'"{shortened(text)}" in column "{column}" is not a number with the decimal mark "{mark}"'
+            )
+        return text
 
     def _check_header(self, names: list[str | None]) -> None:
         if self._options.header is not ast.CopyHeader.MATCH:
@@ -326,12 +416,14 @@ def _chosen(names: Sequence[str] | None, columns: Sequence[str]) -> frozenset[in
     return frozenset(columns.index(name) for name in names)
 
 
-def _decoded(line: bytes) -> str:
+def _decoded(line: bytes, encoding: str = "utf-8") -> str:
     try:
-        return line.decode()
+        return line.decode(encoding)
     except UnicodeDecodeError as error:
-        byte = line[error.start]
-        raise CharacterNotInRepertoireError(f'invalid byte sequence for encoding "UTF8": 0x{byte:02x}') from None
+        raise CharacterNotInRepertoireError(
+            f'invalid byte sequence for encoding "{encoding.upper().replace("-", "")}": 0x{line[error.start]:02x}',
+            hint="Name the encoding of the data, for example with the option ENCODING 'WIN1252'.",
+        ) from None
 
 
 def _ends_escaped(line: str) -> bool:
@@ -396,7 +488,13 @@ class CopyWriter:
             parts = [_LENGTH.pack(-1) if value is None else _LENGTH.pack(len(value)) + value for value in values]
             return _COUNT.pack(len(values)) + b"".join(parts)
         written = self._in_csv if self._options.format is ast.CopyFormat.CSV else self._in_text
-        return self._delimiter.join([written(index, value) for index, value in enumerate(values)]) + b"\n"
+        line = self._delimiter.join([written(index, value) for index, value in enumerate(values)]) + b"\n"
+        try:
+            return line if self._options.encoding == "utf-8" else line.decode().encode(self._options.encoding)
+        except UnicodeEncodeError as error:
+            raise UntranslatableCharacterError(
+                f'character "{error.object[error.start]}" has no equivalent in the encoding of this COPY'
+            ) from None
 
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:

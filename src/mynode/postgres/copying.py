@@ -28,14 +28,19 @@ from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, 
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import always_quoted
+from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
+from mynode.values.types import Category
 
 ROWS_AT_ONCE: Final = 1_000
 _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
 _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 """While the client sends data, its transaction is not idle."""
+IN_PARTS_HINT: Final = "After SET copy_from_atomic_enabled = off, a COPY outside a transaction is committed in parts."
+DEFER_REFERENCES: Final = "SET CONSTRAINTS FOR COPY DEFERRED"
+CHECK_REFERENCES: Final = "SET CONSTRAINTS FOR COPY IMMEDIATE"
+"""These surround the INSERTs, so that a row can refer to a later one; see `sql.execution.deferral`."""
 
 
 def is_copy(sql: str) -> bool:
@@ -66,10 +71,14 @@ class Copying:
             await self._session.end_implicit(commits=True)
         self._exchange.replies += replies.command_complete(f"COPY {count}")
 
+    async def _select(self, copy: ast.Copy) -> str:
+        """See `select_of`."""
+        return select_of(copy, () if copy.columns else (await self._session.run(columns_query(copy))).rows[0][0])
+
     # --- TO ----------------------------------------------------------------------------------------------------------
 
     async def _give(self, copy: ast.Copy, *, is_last: bool) -> int:
-        query = copy.query or f"SELECT {_names(copy.columns) or '*'} FROM {_table(copy)}"
+        query = copy.query or await self._select(copy)
         await self._session.enter(query, is_last=is_last)
         self._session.start(query)
         out, is_binary = self._exchange, copy.options.format is ast.CopyFormat.BINARY
@@ -105,9 +114,9 @@ class Copying:
     # --- FROM --------------------------------------------------------------------------------------------------------
 
     async def _take(self, copy: ast.Copy, *, is_last: bool) -> int:
-        session, table = self._session, _table(copy)
+        session = self._session
         try:
-            described = await session.describe(f"SELECT {_names(copy.columns) or '*'} FROM {table}")
+            described = await session.describe(await self._select(copy))
         except StatementFailed as failed:
             raise failed.without_position() from None
         columns = described.columns or ()
@@ -119,13 +128,17 @@ class Copying:
             await session.enter("COPY", is_last=False)
             if session.is_implicit:
                 await session.run(_PATIENCE)
+            await session.run(DEFER_REFERENCES)
         insert = _Insert(session, copy, columns)
         if copy.condition:
             await insert.check_condition()
         self._exchange.replies += replies.copy_in(len(columns), is_binary=is_binary)
         while (data := await self._next_data()) is not None:
             await insert.take(data)
-        return await insert.end()
+        count = await insert.end()
+        if is_atomic:
+            await session.run(CHECK_REFERENCES)
+        return count
 
     async def _next_data(self) -> bytes | None:
         """The next piece of data, or None at the end. Raises `QueryCanceledError` if the client cancels the COPY.
@@ -159,8 +172,8 @@ class _Insert:
     def __init__(self, session: PostgresSession, copy: ast.Copy, columns: Sequence[ColumnInfo]) -> None:
         self._session = session
         self._table = "" if copy.table is None else copy.table.name
-        self._names = [column.name for column in columns]
-        self._reader = reader_for(copy.options, self._names)
+        self._columns = columns
+        self._reader = reader_for(copy.options, [column.name for column in columns], number_columns(columns))
         self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
         self._sql = insert_of(copy, columns)
@@ -219,32 +232,59 @@ class _Insert:
                 pass
         except StatementFailed as failed:
             row, line = self._waiting[0]
-            raise self._failed(failed.error, line, self._column_at_fault(row)) from None
+            fault = field_at_fault(self._columns, row, failed.error.message)
+            column = (
+                "" if fault is None else f', column {self._columns[fault].name}: "{str(row[fault])[:_LONGEST_SHOWN]}"'
+            )
+            raise self._failed(failed.error, line, column) from None
         for _ in range(completion.runs):
             self._waiting.popleft()
         self._count += completion.rows_affected
         self._waiting_bytes = 0
 
-    def _column_at_fault(self, row: Row) -> str:
-        """If a text is not a valid value for its column, the column's name and the text, for the error's context."""
-        for name, type_, field in zip(self._names, self._types, row, strict=True):
-            if not isinstance(field, str):
-                continue
-            try:
-                decoder(type_, 0)(field.encode())
-            except SqlError:
-                return f', column {name}: "{field[:_LONGEST_SHOWN]}"'
-        return ""
-
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         if error.sqlstate == ProgramLimitExceededError.sqlstate:
-            hint = "After SET copy_from_atomic_enabled = off, a COPY outside a transaction is committed in parts."
-            error = replace(error, hint=hint)
+            error = replace(error, hint=IN_PARTS_HINT)
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
+
+
+def columns_query(copy: ast.Copy) -> str:
+    """A query for an array with the table's columns. COPY leaves out generated columns unless it names them."""
+    return (
+        "SELECT pg_catalog.array_agg(attname::text ORDER BY attnum) FROM pg_catalog.pg_attribute "
+        f"WHERE attrelid = pg_catalog.to_regclass({string_literal(_table(copy))}) "
+        "AND attnum > 0 AND NOT attisdropped AND attgenerated <> 's'"
+    )
+
+
+def select_of(copy: ast.Copy, usual: object) -> str:
+    """The query for the columns that a COPY of a table reads or writes. `usual` is the result of `columns_query`."""
+    names = [column.name for column in copy.columns] or (usual if isinstance(usual, list | tuple) else ())
+    return f"SELECT {', '.join(map(always_quoted, names))} FROM {_table(copy)}"
+
+
+def number_columns(columns: Sequence[ColumnInfo]) -> list[int]:
+    """The ordinals of the columns with numbers."""
+    return [at for at, column in enumerate(columns) if column.sql_type.category is Category.NUMBER]
+
+
+def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int | None:
+    """The ordinal of the text whose conversion to its column's type fails with this message, if there is one."""
+    for at, (column, field) in enumerate(zip(columns, row, strict=True)):
+        if not isinstance(field, str):
+            continue
+        try:
+            decoder(column.sql_type, 0)(field.encode())
+        except SqlError as error:
+            if error.message == message:
+                return at
+    return None
 
 
 def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     """The INSERT for one row of data of a COPY FROM."""
+    if not columns:
+        return f"INSERT INTO {_table(copy)} DEFAULT VALUES"
     names = ", ".join(always_quoted(column.name) for column in columns)
     return f"INSERT INTO {_table(copy)} ({names}) OVERRIDING SYSTEM VALUE {_source(copy, columns)}"
 
@@ -264,10 +304,6 @@ def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     names = ", ".join(always_quoted(column.name) for column in columns)
     row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"
     return f"SELECT * FROM {row} WHERE {copy.condition}"
-
-
-def _names(columns: Sequence[ast.Identifier]) -> str:
-    return ", ".join(always_quoted(column.name) for column in columns)
 
 
 def _table(copy: ast.Copy) -> str:

@@ -2,22 +2,40 @@
 
 from __future__ import annotations
 
+import codecs
 import re
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Sequence
+from contextlib import asynccontextmanager, suppress
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
+import trio
+
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
+from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.client.plain_values import plain_value
 from mynode.client.repetition import Repetition
+from mynode.client.result import Result
 from mynode.client.session import Session
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
-from mynode.postgres.copying import insert_of, is_copy
+from mynode.postgres.copying import (
+    CHECK_REFERENCES,
+    DEFER_REFERENCES,
+    IN_PARTS_HINT,
+    columns_query,
+    field_at_fault,
+    insert_of,
+    is_copy,
+    number_columns,
+    select_of,
+)
 from mynode.postgres.formats import text_of
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
+from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
+from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.types import Value
@@ -27,6 +45,11 @@ _COMMAND: Final = re.compile(
     re.IGNORECASE | re.DOTALL,
 )
 _CHUNK_BYTES: Final = 1024 * 1024
+_HAS_DATE_ORDER: Final = "SELECT source <> 'default' FROM pg_catalog.pg_settings WHERE name = 'DateStyle'"
+_NOT_SQL: Final = "!"
+"""The node does not know of errors that the shell finds in the data. A syntax error fails the transaction for them."""
+_FAILING_S: Final = 2.0
+_ROW_NUMBER: Final = re.compile(r" \(with rows? [^()]* of the parameters\)$")
 
 
 class CopyData(Frozen):
@@ -82,110 +105,178 @@ def split_command(argument: str) -> tuple[ast.Copy, Path]:
 # --- TO --------------------------------------------------------------------------------------------------------------
 
 
-def query_of(copy: ast.Copy) -> str:
-    """The query whose rows a COPY TO writes."""
-    return copy.query or f"SELECT {_names(copy) or '*'} FROM {_table(copy)}"
+async def query_of(execute: Callable[[str], Awaitable[Result]], copy: ast.Copy) -> str:
+    """The query for the rows that a COPY TO writes, or for the columns that a COPY FROM fills."""
+    if copy.options.format is ast.CopyFormat.BINARY:
+        raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
+    if copy.query or copy.columns:
+        return copy.query or select_of(copy, ())
+    return select_of(copy, (await execute(columns_query(copy))).rows[0][0])
 
 
 class RowWriter:
-    """Converts rows from a client to the data of a COPY TO."""
+    """Converts rows from a client to the data of a COPY TO. `formulas` sees every cell of CSV."""
 
-    def __init__(self, options: ast.CopyOptions, columns: Iterable[ColumnInfo]) -> None:
-        self._writer = CopyWriter(options, [column.name for column in columns])
-        self.first = self._writer.first
+    def __init__(self, options: ast.CopyOptions, columns: Iterable[ColumnInfo], formulas: Formulas) -> None:
+        self._cell = formulas.cell if options.format is ast.CopyFormat.CSV else None
+        names = [column.name for column in columns]
+        self._writer = CopyWriter(options, names)
+        self.first = self._writer.first and self.data([tuple(names)])
 
     def data(self, rows: Iterable[Row]) -> bytes:
         """The data of these rows."""
         write = self._writer.row
-        return b"".join([write([None if value is None else _encoded(value) for value in row]) for row in rows])
+        return b"".join([write([None if value is None else self._encoded(value) for value in row]) for row in rows])
 
-
-def _encoded(value: Value) -> bytes:
-    # Clients get arrays as lists.
-    return text_of(plain_value(value) if isinstance(value, list) else value)
+    def _encoded(self, value: Value) -> bytes:
+        data = text_of(plain_value(value) if isinstance(value, list) else value)  # Clients get arrays as lists.
+        return data if self._cell is None else self._cell(data.decode()).encode()
 
 
 # --- FROM ------------------------------------------------------------------------------------------------------------
 
 
 class Incoming:
-    """A COPY FROM that takes its data in pieces. All rows are one transaction, unless the session has one already."""
+    """A COPY FROM that takes its data in pieces. All rows are one transaction, unless the session has one already.
 
-    def __init__(self, session: Session, copy: ast.Copy, columns: Sequence[ColumnInfo]) -> None:
+    After an error, no row stays: its own transaction is rolled back, and the session's has failed. But outside a
+    transaction, `copy_from_atomic_enabled` can be off; then the rows before the error are committed.
+
+    Attributes:
+        warning: what is probably wrong with the file, although it was loaded.
+    """
+
+    def __init__(self, session: Session, copy: ast.Copy, columns: Sequence[ColumnInfo], *, is_file: bool) -> None:
         """Use `begin`."""
+        self.warning: str | None = None
         self._session = session
-        self._table = _table(copy)
-        self._reader = reader_for(copy.options, [column.name for column in columns])
+        self._copy = copy
+        self._columns = columns
+        self._names = [column.name for column in columns]
+        self._reader = reader_for(copy.options, self._names, number_columns(columns), skips_blank=is_file)
         self._insert = insert_of(copy, columns)
-        self._is_own_transaction = session.transaction_status is TransactionStatus.IDLE
+        self._is_own_transaction = False
+        self._is_file = is_file
+        self._layout: Layout | None = None
+        self._dates = DateOrder(())
         self._count = 0
 
     @classmethod
-    async def begin(cls, session: Session, copy: ast.Copy) -> Incoming:
-        """Prepare for the data. Raises the error of a table or column that does not exist."""
-        if copy.options.format is ast.CopyFormat.BINARY:
-            raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
-        described = await session.execute(f"SELECT {_names(copy) or '*'} FROM {_table(copy)} LIMIT 0")
-        incoming = cls(session, copy, described.columns)
-        if incoming._is_own_transaction:
+    async def begin(cls, session: Session, copy: ast.Copy, *, is_file: bool = False) -> Incoming:
+        """Prepare for the data. Raises the error of a table or column that does not exist.
+
+        Args:
+            is_file: whether the data is a file that a person may have saved; see `file_layout`.
+        """
+        try:
+            columns = (await session.execute(f"{await query_of(session.execute, copy)} LIMIT 0")).columns
+        except MyNodeError as error:
+            error.position = None  # The user has not written this query.
+            raise
+        incoming = cls(session, copy, columns, is_file=is_file)
+        if is_file and (await session.execute(_HAS_DATE_ORDER)).rows[0] == (False,):
+            incoming._dates = DateOrder(columns)
+        if session.transaction_status is TransactionStatus.IDLE:
+            if (await session.execute("SHOW copy_from_atomic_enabled")).rows[0] == ("off",):
+                return incoming
+            incoming._is_own_transaction = True
             await session.begin()
+        async with incoming.all_or_nothing():
+            await session.execute(DEFER_REFERENCES)
         return incoming
 
+    @asynccontextmanager
+    async def all_or_nothing(self) -> AsyncIterator[None]:
+        """If the block fails, make sure that the rows so far cannot be committed."""
+        try:
+            yield
+        except BaseException:
+            session = self._session
+            if session.transaction_status is TransactionStatus.OPEN and not self._is_own_transaction:
+                with trio.move_on_after(_FAILING_S, shield=True), suppress(MyNodeError):
+                    await session.execute(_NOT_SQL)
+            if self._is_own_transaction or session.transaction_status is TransactionStatus.OPEN:
+                session.abandon()
+            raise
+
     async def take(self, data: bytes) -> None:
-        """Insert the rows that this data completes. An error rolls back the transaction, if the COPY began it."""
-        self._reader.feed(data)
-        await self._insert_rows()
+        """Insert the rows that this data completes."""
+        async with self.all_or_nothing():
+            if self._is_file and self._layout is None:
+                self._layout = Layout(data, self._copy.options, self._names)
+                self.warning = self._layout.warning
+                self._refuse(self._layout.problem)
+            self._reader.feed(data)
+            await self._insert_rows()
 
     async def end(self) -> int:
         """All data has arrived: commit. Returns the number of rows."""
-        self._reader.end()
-        await self._insert_rows()
+        async with self.all_or_nothing():
+            self._reader.end()
+            await self._insert_rows()
+            if self._session.transaction_status is not TransactionStatus.IDLE:
+                self._refuse(self._dates.problem)
+                await self._session.execute(CHECK_REFERENCES)
+            elif (doubt := self._dates.problem) is not None:
+                self.warning = f"line {doubt.line}: {doubt.error.message}, and was read month first"
         if self._is_own_transaction:
             await self._session.commit()
         return self._count
 
     async def _insert_rows(self) -> None:
+        rows: list[Fields] = []
         lines: list[int] = []
-
-        def rows() -> Iterable[Fields]:
+        unreadable = None
+        try:
             for fields in self._reader.rows():
+                self._dates.look_at(fields, self._reader.line)
+                rows.append(fields)
                 lines.append(self._reader.line)
-                yield fields
-
-        repetition = Repetition(self._insert, rows())
-        is_done = False
+        except SqlError as error:
+            unreadable = Problem(self._reader.line, error)  # An earlier line may have an error, too.
+        repetition = Repetition(self._insert, rows)
         try:
             while (call := repetition.next_call()) is not None:
                 repetition.ran(await self._session.execute_call(call))
-            is_done = True
         except MyNodeError as error:
             done = repetition.result.runs
-            line = lines[done] if done < len(lines) else self._reader.line
-            error.message += f" (COPY {self._table}, line {line})"
-            error.position = None
+            self._explain(error, lines[done], rows[done])
             raise
-        finally:
-            if self._is_own_transaction and not is_done:
-                self._session.abandon()
+        self._refuse(unreadable)
         self._count += repetition.result.rows_affected
 
+    def _refuse(self, problem: Problem | None) -> None:
+        if problem is not None:
+            self._explain(problem.error, problem.line)
+            raise problem.error
 
-async def file_data(path: Path) -> AsyncIterator[bytes]:
-    """The content of a file in pieces. Raises `ConfigError` if it cannot be read."""
+    def _explain(self, error: MyNodeError, line: int, row: Fields | None = None) -> None:
+        """Add the line and the column to the error, and the option that may help."""
+        at = None if row is None else field_at_fault(self._columns, row, error.message)
+        column = "" if at is None else f", column {self._names[at]}"
+        error.message = f"{_ROW_NUMBER.sub('', error.message)} (COPY {self._copy.table}, line {line}{column})"
+        error.position = None
+        if row is not None and at is not None:
+            error.hint = hint_for_value(str(row[at]), is_number=at in number_columns(self._columns)) or error.hint
+        if isinstance(error, ProgramLimitExceededError):
+            error.hint = IN_PARTS_HINT
+        if error.hint is None and self._layout is not None:
+            error.hint = self._layout.hint_for(line)
+
+
+def file_data(path: Path, encoding: str) -> Generator[bytes, None, None]:
+    """The content of a file in pieces, without a byte order mark. If the mark says so, it is converted from UTF-16.
+
+    Raises `ConfigError` if it cannot be read.
+    """
     try:
         with path.open("rb") as file:
-            while data := file.read(_CHUNK_BYTES):
-                yield data
+            data = file.read(_CHUNK_BYTES)
+            pieces = chain([data.removeprefix(codecs.BOM_UTF8)], iter(lambda: file.read(_CHUNK_BYTES), b""))
+            if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+                pieces = chain(text.encode(encoding) for text in codecs.iterdecode(pieces, "utf-16"))
+            yield from pieces
     except OSError as error:
         raise ConfigError(f"cannot read {path}: {error.strerror}") from error
-
-
-def _names(copy: ast.Copy) -> str:
-    return ", ".join(quoted(column.name) for column in copy.columns)
-
-
-def _table(copy: ast.Copy) -> str:
-    table = copy.table
-    if table is None:
-        raise AssertionError("a COPY of a query has no table")
-    return quoted(table.name) if table.schema is None else f"{quoted(table.schema)}.{quoted(table.name)}"
+    except UnicodeError as error:
+        raise ConfigError(f"cannot read {path} as UTF-16: {error}") from error

@@ -24,17 +24,28 @@ from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import MIB
-from mynode.client.client import Client
+from mynode.client.parameters import checked
+from mynode.client.session import Session
+from mynode.client.statement import Limit
 from mynode.cluster.progress import Progress
 from mynode.observability.logging import log_warnings_only
 from mynode.session.api import ColumnInfo, Row
 from mynode.shell.copying import RowWriter, copy_statement
+from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
 from mynode.trio import connect
 
 _COPY_BYTES: Final = 2 * MIB
 """After this much data, a new COPY begins, since each is one transaction in MyNode (`limits.MAX_WRITES_BYTES`)."""
 _TIMEOUT_S: Final = 24 * 3600.0
+_SETTINGS: Final = (
+    "search_path = public",
+    "timezone = 'UTC'",
+    "intervalstyle = postgres",
+    "extra_float_digits = 1",
+    "statement_timeout = 0",
+)
+"""Stored defaults must not change the text of the schema, or end the export."""
 
 _RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
@@ -66,6 +77,11 @@ _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
         coalesce(deptype, ''), refobjid::regclass::text || '.' || quote_ident(attname)
     FROM pg_sequence LEFT JOIN pg_depend ON objid = seqrelid AND classid = 'pg_class'::regclass AND refobjsubid > 0
     LEFT JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid ORDER BY seqrelid::regclass::text"""
+_DEFAULTS: Final = """SELECT format('ALTER DATABASE %I SET %I = %s', datname, name,
+        CASE WHEN name = 'search_path' THEN value ELSE quote_literal(value) END)
+    FROM pg_db_role_setting JOIN pg_database AS d ON d.oid = setdatabase, unnest(setconfig) AS entry,
+        split_part(entry, '=', 1) AS name, substr(entry, length(name) + 2) AS value
+    WHERE setrole = 0 AND datname = current_database()"""
 
 
 class _Table(Frozen):
@@ -82,10 +98,14 @@ class _Schema(Frozen):
     before: list[str]
     tables: list[_Table]
     after: list[str]
+    defaults: list[str]
+    """ALTER DATABASE statements. The script does not run them, because it may be loaded into another database."""
     version: Version
 
 
-def export(target: str, database: str, path: Path | None, kind: Literal["sql", "csv"]) -> int:
+def export(
+    target: str, database: str, path: Path | None, kind: Literal["sql", "csv"], *, for_spreadsheet: bool = False
+) -> int:
     """Write a database to the file `path`, or to standard output; as CSV, to a new directory. Returns the exit code.
 
     Raises:
@@ -97,56 +117,64 @@ def export(target: str, database: str, path: Path | None, kind: Literal["sql", "
         raise ConfigError(f"{path} exists already")
     if kind == "csv" and path is None:
         raise ConfigError("CSV needs a directory", hint="Add --output DIR.")
+    formulas = Formulas(escapes=for_spreadsheet)
     if path is None:
-        trio.run(_export, target, database, None, kind)
+        trio.run(_export, target, database, None, kind, formulas)
     else:
         with TemporaryDirectory(prefix=f"{path.name}.unfinished-", dir=path.parent) as draft:
-            trio.run(_export, target, database, Path(draft, path.name), kind)
+            trio.run(_export, target, database, Path(draft, path.name), kind, formulas)
             durable.publish(Path(draft, path.name), path)
+    if (warning := formulas.warning()) is not None:
+        sys.stderr.write(f"{warning}\n")
     return EXIT_DONE
 
 
-async def _export(target: str, database: str, path: Path | None, kind: str) -> None:
-    async with connect(target, database=database) as client:
-        schema = await _read_schema(client)
+async def _export(target: str, database: str, path: Path | None, kind: str, formulas: Formulas) -> None:
+    async with connect(target, database=database) as client, client.session() as session:
+        for setting in _SETTINGS:
+            await session.execute(f"SET {setting}")
+        schema = await _read_schema(session)
         progress = Progress("exported")
         if kind == "csv" and path is not None:
             await trio.Path(path).mkdir(parents=True)
             for table in schema.tables:
                 file_name = table.name.replace('"', "").replace("/", "%2F")  # A name must not escape the directory.
                 with (path / f"{file_name}.csv").open("xb") as file:
-                    await _write_csv(client, table, schema.version, file, progress)
+                    await _write_csv(session, table, schema.version, file, progress, formulas)
         else:
             with ExitStack() as opened:
                 script: BinaryIO = sys.stdout.buffer if path is None else opened.enter_context(path.open("wb"))
-                await _write_sql(client, schema, script, progress)
+                await _write_sql(session, schema, script, progress)
         progress.end()
 
 
-async def _write_csv(client: Client, table: _Table, version: Version, file: BinaryIO, progress: Progress) -> None:
+async def _write_csv(
+    session: Session, table: _Table, version: Version, file: BinaryIO, progress: Progress, formulas: Formulas
+) -> None:
     options = _options("CSV HEADER")
     is_first = True
-    async for columns, rows in _rows(client, table, version):
-        writer = RowWriter(options, columns)
+    async for columns, rows in _rows(session, table, version):
+        writer = RowWriter(options, columns, formulas)
         data = (writer.first if is_first else b"") + writer.data(rows)
         is_first = False
         file.write(data)
         progress.add(len(rows), len(data))
 
 
-async def _write_sql(client: Client, schema: _Schema, file: BinaryIO, progress: Progress) -> None:
+async def _write_sql(session: Session, schema: _Schema, file: BinaryIO, progress: Progress) -> None:
     def write(statements: Iterable[str]) -> None:
         file.writelines(f"{statement};\n".encode() for statement in statements)
 
-    write(schema.before)
+    write(["SET search_path = public", *schema.before])
     options = _options("")
     for table in schema.tables:
-        begin = f"COPY {table.name} ({', '.join(table.columns)}) FROM stdin;\n".encode()
+        names = f" ({', '.join(table.columns)})" if table.columns else ""
+        begin = f"COPY {table.name}{names} FROM stdin;\n".encode()
         size = 0
-        async for columns, rows in _rows(client, table, schema.version):
+        async for columns, rows in _rows(session, table, schema.version):
             if not rows:
                 continue
-            data = RowWriter(options, columns).data(rows)
+            data = RowWriter(options, columns, Formulas()).data(rows)
             if size > _COPY_BYTES:
                 file.write(b"\\.\n")
                 size = 0
@@ -156,6 +184,9 @@ async def _write_sql(client: Client, schema: _Schema, file: BinaryIO, progress: 
         if size:
             file.write(b"\\.\n")
     write(schema.after)
+    if schema.defaults:
+        file.write(b"-- The database has these stored defaults. To restore them, remove the dashes.\n")
+        write("-- " + re.sub(r"\r|\n", "\n-- ", statement) for statement in schema.defaults)
     file.flush()
 
 
@@ -166,11 +197,11 @@ def _options(text: str) -> ast.CopyOptions:
 
 
 async def _rows(
-    client: Client, table: _Table, version: Version
+    session: Session, table: _Table, version: Version
 ) -> AsyncIterator[tuple[tuple[ColumnInfo, ...], list[Row]]]:
     """The rows of the table in batches; at least one batch, perhaps empty."""
     query = f"SELECT {', '.join(table.columns)} FROM {table.name} AS OF SYSTEM TIME {version}"
-    async with client.stream(query, timeout=_TIMEOUT_S) as batches:
+    async with session.stream_within(Limit(trio.current_time() + _TIMEOUT_S), checked(query, ())) as batches:
         yield batches.columns, []
         async for rows in batches:
             yield batches.columns, rows
@@ -179,8 +210,8 @@ async def _rows(
 # --- the schema ------------------------------------------------------------------------------------------------------
 
 
-async def _read_schema(client: Client) -> _Schema:
-    async with client.session().transaction(read_only=True) as session:
+async def _read_schema(session: Session) -> _Schema:
+    async with session.transaction(read_only=True):
 
         async def texts(query: str, *parameters: str) -> list[tuple[str, ...]]:
             """The rows of a query that returns only texts."""
@@ -190,6 +221,7 @@ async def _read_schema(client: Client) -> _Schema:
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
         before = [row[0] for query in (_SCHEMAS, _ENUMS) for row in await texts(query)]
+        defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}
         after = [create for oid, create in indexes if oid in names]
         identities: dict[str, str] = {}
@@ -221,7 +253,7 @@ async def _read_schema(client: Client) -> _Schema:
     ]
     before += [table.create for table in tables]
     after += [statement for table in tables for statement in table.after]
-    return _Schema(before, tables, [*after, *_in_order(views)], version)
+    return _Schema(before, tables, [*after, *_in_order(views)], defaults, version)
 
 
 def _table(
@@ -241,7 +273,7 @@ def _table(
             after.append(f"ALTER TABLE {name} ADD CONSTRAINT {constraint} {definition}")
         elif kind in ("p", "u", "c"):
             parts.append(f"CONSTRAINT {constraint} {definition}")
-    create = f"CREATE TABLE {name} (\n    " + ",\n    ".join(parts) + "\n)"
+    create = f"CREATE TABLE {name} (" + ",".join(f"\n    {part}" for part in parts) + "\n)"
     copied = [column for column, _, _, _, generated, _ in columns if not generated]
     return _Table(name, copied, create, after)
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from decimal import Decimal
 from typing import Any, Final, Literal, TypeAlias
 
@@ -24,11 +24,14 @@ from mynode.shell.values import value_text
 Format: TypeAlias = Literal["table", "csv", "json", "markdown"]
 
 
-def csv_lines(result: Result) -> Iterator[str]:
-    """CSV by RFC 4180, but with line feeds only. Fields are quoted only where necessary."""
-    yield ",".join(_csv_field(column.name) for column in result.columns)
+def csv_lines(result: Result, cell: Callable[[str], str] = str) -> Iterator[str]:
+    """CSV by RFC 4180, but with line feeds only. Fields are quoted only where necessary.
+
+    `cell` can change their texts.
+    """
+    yield ",".join(_csv_field(cell(column.name)) for column in result.columns)
     for row in result.rows:
-        yield ",".join("" if value is None else _csv_field(value_text(value)) for value in row)
+        yield ",".join("" if value is None else _csv_field(cell(value_text(value))) for value in row)
 
 
 def _csv_field(text: str) -> str:

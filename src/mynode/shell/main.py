@@ -31,6 +31,7 @@ class ShellOptions(Frozen):
     output_format: Format
     keeps_going: bool
     database: str = FIRST_NAME
+    for_spreadsheet: bool = False
 
 
 def run_shell(options: ShellOptions) -> int:
@@ -60,7 +61,10 @@ def _open_script(path: str | None) -> io.FileIO:
 
 async def _run(options: ShellOptions, script: TextReader | None) -> int:
     async with connect(options.target, database=options.database) as client:
-        shell = Shell(client, Printer(sys.stdout, sys.stderr, output_format=options.output_format))
+        printer = Printer(
+            sys.stdout, sys.stderr, output_format=options.output_format, for_spreadsheet=options.for_spreadsheet
+        )
+        shell = Shell(client, printer)
         if script is None:
             from mynode.shell.interactive import run_interactive  # a slow import, not needed for scripts
 

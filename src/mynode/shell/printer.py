@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from itertools import islice
 from typing import TextIO
 
@@ -14,15 +14,10 @@ from mynode.base.errors import MyNodeError
 from mynode.client.result import Result
 from mynode.session.signals import Notification
 from mynode.shell.formats import Format, csv_lines, json_lines, markdown_lines
+from mynode.shell.spreadsheets import Formulas
 from mynode.shell.tables import ROWS_PER_PART, make_console, record_parts, table_parts
 from mynode.shell.values import visible
 from mynode.sql.syntax.caret import caret
-
-_LINES: dict[Format, Callable[[Result], Iterator[str]]] = {
-    "csv": csv_lines,
-    "json": json_lines,
-    "markdown": markdown_lines,
-}
 
 
 class Printer:
@@ -31,11 +26,13 @@ class Printer:
     Attributes:
         format: the format of results. Only `table` also shows command tags; the others are for programs.
         is_expanded: show each column on its own line instead of tables.
+        formulas: sees every cell that the shell writes as CSV.
     """
 
-    def __init__(self, output: TextIO, errors: TextIO, *, output_format: Format) -> None:
+    def __init__(self, output: TextIO, errors: TextIO, *, output_format: Format, for_spreadsheet: bool = False) -> None:
         self.format = output_format
         self.is_expanded = False
+        self.formulas = Formulas(escapes=for_spreadsheet)
         self._output = output
         self._console = make_console(output)
         self._errors = make_console(errors)
@@ -53,11 +50,20 @@ class Printer:
             self._output.write(part)
             await trio.lowlevel.checkpoint()
         self._output.flush()
+        self.warn_of_formulas()
+
+    def warn_of_formulas(self) -> None:
+        """Print the warning of `formulas`, if it has one."""
+        if (warning := self.formulas.warning()) is not None:
+            self.error_note(warning)
 
     def _parts(self, result: Result) -> Iterator[str]:
         if self.format == "table":
             return (record_parts if self.is_expanded else table_parts)(self._console, result)
-        lines = _LINES[self.format](result)
+        if self.format == "csv":
+            lines = csv_lines(result, self.formulas.cell)
+        else:
+            lines = (json_lines if self.format == "json" else markdown_lines)(result)
         slices = iter(lambda: list(islice(lines, ROWS_PER_PART)), [])
         return ("\n".join(part) + "\n" for part in slices)
 
@@ -69,9 +75,9 @@ class Printer:
         """Print a line about earlier errors, where the errors went."""
         self._errors.print(Text(visible(text)), soft_wrap=True)
 
-    def data(self, data: bytes) -> None:
+    def data(self, data: str) -> None:
         """Write COPY data unchanged."""
-        self._output.write(data.decode())
+        self._output.write(data)
         self._output.flush()
 
     def notification(self, found: Notification) -> None:

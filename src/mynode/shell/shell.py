@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import closing
 from functools import partial
+from itertools import chain
 from typing import Final
 
 import trio
@@ -24,6 +26,7 @@ from mynode.shell.copying import (
 )
 from mynode.shell.printer import Printer
 from mynode.shell.refusals import Refusals
+from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
 
 CANCEL_TIMEOUT_S: Final = 2.0
@@ -121,26 +124,36 @@ class Shell:
         elif copy.is_from:
             self._incoming = await Incoming.begin(self.session, copy)
         else:
-            result = await self._execute(query_of(copy))
-            writer = RowWriter(copy.options, result.columns)
-            self.printer.data(writer.first + writer.data(result.rows))
+            self.printer.data((await self._data_of(copy))[0].decode(copy.options.encoding))
+
+    async def _data_of(self, copy: ast.Copy) -> tuple[bytes, int]:
+        """The data of a COPY TO, and the number of its rows."""
+        result = await self._execute(await query_of(self._execute, copy))
+        writer = RowWriter(copy.options, result.columns, self.printer.formulas)
+        data = writer.first + writer.data(result.rows)
+        self.printer.warn_of_formulas()
+        return data, len(result.rows)
 
     async def copy_file(self, argument: str) -> None:
         """Run `\\copy`."""
         copy, path = split_command(argument)
         if copy.is_from:
-            incoming = await Incoming.begin(self.session, copy)
-            async for data in file_data(path):
-                await incoming.take(data)
+            with closing(file_data(path, copy.options.encoding)) as pieces:
+                first = next(pieces, b"")
+                incoming = await Incoming.begin(self.session, copy, is_file=True)
+                async with incoming.all_or_nothing():
+                    for data in chain([first], pieces):
+                        await incoming.take(data)
             self._ended_copy(await incoming.end())
+            if incoming.warning is not None:
+                self.printer.error_note(f"WARNING:  {incoming.warning}")
             return
-        result = await self._execute(query_of(copy))
-        writer = RowWriter(copy.options, result.columns)
+        data, count = await self._data_of(copy)
         try:
-            path.write_bytes(writer.first + writer.data(result.rows))
+            path.write_bytes(data)
         except OSError as error:
             raise ConfigError(f"cannot write {path}: {error.strerror}") from error
-        self._ended_copy(len(result.rows))
+        self._ended_copy(count)
 
     def _ended_copy(self, count: int) -> None:
         self.last_tag = f"COPY {count}"

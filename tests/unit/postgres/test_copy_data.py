@@ -66,6 +66,21 @@ def test_csv_of_other_programs_is_read(written: list[tuple[str, str]]) -> None:
     assert rows(file.getvalue(), "CSV") == written
 
 
+@pytest.mark.parametrize("end", ["\n", "\r", "\r\n"])
+@pytest.mark.parametrize("size", [1, 2, 100])
+def test_lines_end_as_the_first_row_does(end: str, size: int) -> None:
+    data = f'"one\r\n""name""",two{end}"a\rb\nc",d{end}e,f'.encode()
+    pieces = [data[at : at + size] for at in range(0, len(data), size)]
+    assert read(reader_for(options("CSV HEADER"), COLUMNS), *pieces) == [("a\rb\nc", "d"), ("e", "f")]
+
+
+@pytest.mark.parametrize("how", ["CSV", "DELIMITER ','"])
+@pytest.mark.parametrize("data", ["a,b\nc,d\r\n", "a,b\r\nc,d\n", "a,b\rc,d\n", "a,b\nc,d\re,f\n", "a,b\r\nc,d\re\r\n"])
+def test_mixed_line_ends_are_refused(how: str, data: str) -> None:
+    with pytest.raises(BadCopyFileFormatError, match="found in data"):
+        rows(data, how)
+
+
 def test_text_has_escapes() -> None:
     assert rows("a\\tb\\\\\tc\\\nd\n\\x41\\102\\q\t\\N\n") == [("a\tb\\", "c\nd"), ("ABq", None)]
 

@@ -139,7 +139,7 @@ def from_texts(types: Sequence[SqlType], rows: Sequence[Row]) -> list[Row]:
     columns = [
         parse_texts(with_pauses(texts), type_) for type_, texts in zip(types, zip(*rows, strict=True), strict=True)
     ]
-    return list(zip(*columns, strict=True))
+    return list(zip(*columns, strict=True)) if types else [()] * len(rows)
 
 
 def _step(wanted: SqlType, python_type: type) -> Callable[..., Value] | None:

@@ -8,6 +8,9 @@ referenced row is still missing and a row still refers to it.
            author 7 is missing: note 7                                          author 7 exists: no error
 
 A UNIQUE constraint works the same way: values that several rows have at the end of a statement are noted.
+
+A COPY runs as many INSERTs, but its rows may refer to later ones. So it runs between `SET CONSTRAINTS FOR COPY
+DEFERRED` and `… IMMEDIATE`, which defer the references from a table to itself, even if they are not DEFERRABLE.
 """
 
 from __future__ import annotations
@@ -31,12 +34,13 @@ class Deferral:
     Invariant: the schema does not change while there are notes, so their names of tables and constraints stay valid.
     """
 
-    __slots__ = ("_all", "_named", "_notes")
+    __slots__ = ("_all", "_named", "_notes", "is_copying")
 
     def __init__(self) -> None:
         self._notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
         self._all: bool | None = None
         self._named: dict[str, bool] = {}
+        self.is_copying = False
 
     @property
     def has_notes(self) -> bool:
@@ -50,6 +54,7 @@ class Deferral:
         """
         copy = Deferral()
         copy._notes, copy._all, copy._named = dict(self._notes), self._all, dict(self._named)
+        copy.is_copying = self.is_copying
         return copy
 
     def is_deferred(self, constraint: ForeignKey | Index) -> bool:
@@ -70,6 +75,8 @@ class Deferral:
         if names is None:
             self._all, self._named = deferred, {}
             return
+        if not names:
+            self.is_copying = deferred
         for name in names:
             named = [key for table in catalog.tables.values() for key in _constraints(table) if key.name == name]
             if not named and not any(name in table.constraint_names() for table in catalog.tables.values()):

@@ -149,7 +149,10 @@ class Consequences:
     def _deferred(self, reference: Reference, missing: Iterable[Row]) -> bool:
         """Whether the foreign key is deferred. If so, the missing parents are noted, to be checked at COMMIT."""
         deferral = self._context.deferral
-        if deferral is None or not deferral.is_deferred(reference.foreign_key):
+        is_to_itself = reference.child.table.id == reference.parent.table.id
+        if deferral is None or not (
+            deferral.is_deferred(reference.foreign_key) or (deferral.is_copying and is_to_itself)
+        ):
             return False
         for values in missing:
             deferral.note(reference.child.table, reference.foreign_key, values)

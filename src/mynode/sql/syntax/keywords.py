@@ -80,9 +80,9 @@ KEYWORDS: Final[tuple[str, ...]] = tuple(
 
 
 def quoted(name: str) -> str:
-    """The name as SQL: in double quotes, if it needs them."""
+    """The name as SQL: in double quotes, if it needs them here or in PostgreSQL."""
     is_plain = name.isascii() and name.isidentifier() and name == name.lower()
-    if is_plain and name.upper() not in RESERVED and name.upper() not in FUNCTION_ONLY:
+    if is_plain and name.upper() not in RESERVED and name.upper() not in FUNCTION_ONLY and name != "user":
         return name
     return always_quoted(name)
 

@@ -31,6 +31,9 @@ class CopyOptions(Frozen):
     Attributes:
         null: the text that means NULL.
         force_quote, force_not_null, force_null: names of columns; None for all columns.
+        header_rows: how many rows at the beginning are not data. The last of them has the names.
+        encoding: Python's name of the character set.
+        decimal: the decimal mark of numbers, which may then have groups of digits; empty for numbers as in SQL.
     """
 
     format: CopyFormat = CopyFormat.TEXT
@@ -42,6 +45,9 @@ class CopyOptions(Frozen):
     force_quote: tuple[str, ...] | None = ()
     force_not_null: tuple[str, ...] | None = ()
     force_null: tuple[str, ...] | None = ()
+    header_rows: int = 0
+    encoding: str = "utf-8"
+    decimal: str = ""
 
 
 class Copy(Located):

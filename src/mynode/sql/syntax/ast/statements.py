@@ -248,7 +248,10 @@ SessionControl: TypeAlias = StateControl | CursorControl | ExplainTrace
 
 
 class SetConstraints(Located):
-    """`SET CONSTRAINTS {ALL | names} {DEFERRED | IMMEDIATE}`. `names` is None for ALL."""
+    """`SET CONSTRAINTS {ALL | names | FOR COPY} {DEFERRED | IMMEDIATE}`.
+
+    `names` is None for ALL, and empty for FOR COPY; see `sql.execution.deferral`.
+    """
 
     names: tuple[str, ...] | None
     deferred: bool

@@ -11,7 +11,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
-from mynode.sql.syntax.tokens import END, STRING
+from mynode.sql.syntax.tokens import END, INTEGER, STRING
 
 _Value: TypeAlias = str | tuple[str, ...] | None
 """The value of an option: a text, names of columns (an empty tuple for `*`), or None if it has no value."""
@@ -109,9 +109,9 @@ def _parse_old_option(cursor: Cursor, given: _Given) -> None:
     name = token.value
     if name in ("binary", "csv"):
         _add(given, "format", name, token.position)
-    elif name in ("freeze", "header"):
-        _add(given, name, None, token.position)
-    elif name in ("delimiter", "delimiters", "null", "quote", "escape", "encoding"):
+    elif name == "header" and cursor.symbol == INTEGER:
+        _add(given, name, cursor.advance().value, token.position)
+    elif name in ("delimiter", "delimiters", "null", "quote", "escape", "encoding", "decimal"):
         cursor.accept("AS")
         _add(given, name.removesuffix("s"), cursor.expect(STRING).value, token.position)
     elif name == "force":
@@ -188,9 +188,7 @@ def _with_option(options: ast.CopyOptions, name: str, value: _Value, *, is_from:
             _truth(name, value)
             return options
         case "encoding":
-            if _text(name, value).lower().replace("-", "") != "utf8":
-                raise FeatureNotSupportedError("COPY can only read and write UTF8")
-            return options
+            return replace(options, encoding=_encoding(_text(name, value)))
     if name not in _NEEDS_CSV and options.format is ast.CopyFormat.BINARY:
         raise SqlSyntaxError(f"cannot specify {name.upper()} in BINARY mode")
     if name in _NEEDS_CSV and not is_csv:
@@ -207,9 +205,11 @@ def _with_option(options: ast.CopyOptions, name: str, value: _Value, *, is_from:
                 raise InvalidParameterValueError("COPY null representation cannot use newline or carriage return")
             return replace(options, null=null)
         case "header":
-            if value == "match" and is_from:
-                return replace(options, header=ast.CopyHeader.MATCH)
-            return replace(options, header=ast.CopyHeader.ON if _truth(name, value) else ast.CopyHeader.NONE)
+            return _with_header(options, value, is_from=is_from)
+        case "decimal":
+            if value not in (",", "."):
+                raise InvalidParameterValueError("COPY decimal must be a comma or a point")
+            return replace(options, decimal=_text(name, value))
         case "quote":
             return replace(options, quote=_one_byte(name, value))
         case "escape":
@@ -226,13 +226,47 @@ def _with_option(options: ast.CopyOptions, name: str, value: _Value, *, is_from:
             return replace(options, force_null=columns)
 
 
-_DIRECTIONS: Final[Mapping[str, bool]] = {"force_quote": False, "force_not_null": True, "force_null": True}
+_DIRECTIONS: Final[Mapping[str, bool]] = {
+    "force_quote": False,
+    "force_not_null": True,
+    "force_null": True,
+    "decimal": True,
+}
 """Options that only one direction has: True for COPY FROM, False for COPY TO."""
-_NEEDS_CSV: Final = frozenset(("quote", "escape", *_DIRECTIONS))
-_KNOWN: Final = frozenset(("format", "freeze", "encoding", "delimiter", "null", "header", *_NEEDS_CSV))
+_NEEDS_CSV: Final = frozenset(("quote", "escape", "force_quote", "force_not_null", "force_null"))
+_KNOWN: Final = frozenset(("format", "freeze", "encoding", "delimiter", "null", "header", "decimal", *_NEEDS_CSV))
+_ENCODINGS: Final = {
+    **dict.fromkeys(("utf8", "unicode"), "utf-8"),
+    **{f"{prefix}{number}": f"cp{number}" for prefix in ("win", "windows") for number in range(1250, 1259)},
+    **{f"latin{number}": f"latin{number}" for number in range(1, 11)},
+    **{f"iso8859{number}": f"iso8859-{number}" for number in (*range(1, 11), *range(13, 17))},
+    "koi8r": "koi8-r",
+    "koi8u": "koi8-u",
+}
+"""Python's names of the character sets in which a byte below 128 is always ASCII."""
+
+
+def _encoding(name: str) -> str:
+    found = _ENCODINGS.get("".join(filter(str.isalnum, name.lower())))
+    if found is None:
+        raise FeatureNotSupportedError(
+            f'COPY cannot read or write the encoding "{name}"',
+            hint="It knows UTF8, LATIN1 to LATIN10, WIN1250 to WIN1258, KOI8R and KOI8U.",
+        )
+    return found
+
+
+def _with_header(options: ast.CopyOptions, value: _Value, *, is_from: bool) -> ast.CopyOptions:
+    if isinstance(value, str) and is_from:
+        if value.lower() == "match":
+            return replace(options, header=ast.CopyHeader.MATCH, header_rows=1)
+        if value.isdecimal() and len(value) < 10 and int(value):
+            return replace(options, header=ast.CopyHeader.ON, header_rows=int(value))
+    return replace(options, header=ast.CopyHeader.ON, header_rows=1) if _truth("header", value) else options
 
 
 def _truth(name: str, value: _Value) -> bool:
+    value = value.lower() if isinstance(value, str) else value
     if value in _TRUE:
         return True
     if value in _FALSE:

@@ -86,10 +86,14 @@ def _parse_set_transaction(cursor: Cursor, position: int) -> ast.SetTransaction:
 
 
 def _parse_set_constraints(cursor: Cursor, position: int) -> ast.SetConstraints:
-    """`CONSTRAINTS ALL | name, ... DEFERRED | IMMEDIATE`."""
+    """`CONSTRAINTS ALL | name, ... | FOR COPY DEFERRED | IMMEDIATE`."""
     cursor.advance()
     names: list[str] | None = None
-    if not cursor.accept("ALL"):
+    if cursor.symbol == "FOR" and cursor.following.value == "copy":
+        cursor.advance()
+        cursor.advance()
+        names = []
+    elif not cursor.accept("ALL"):
         names = [parse_table(cursor).name]
         while cursor.accept(","):
             names.append(parse_table(cursor).name)
