@@ -44,7 +44,7 @@ from mynode.base.limits import (
 from mynode.base.seldom import Seldom
 from mynode.rpc.bridge import as_asyncio
 from mynode.rpc.direct import DirectBuffer, buffer_of, check_size, receive_plain_frames
-from mynode.rpc.internals import Servable, configuration, http2_of, incomplete_bytes
+from mynode.rpc.internals import GracefulH2Connection, Servable, configuration, http2_of, incomplete_bytes
 
 log = structlog.get_logger(__name__)
 
@@ -68,6 +68,7 @@ WRITE_BUFFER_BYTES: Final = 1 * MIB
 """Writers wait while more than this many bytes are unsent."""
 
 CONFIGURATION: Final = configuration(WINDOW_BYTES)
+_CLOSED: Final = "the connection was closed"
 
 
 def goodbye(reason: bytes) -> bytes:
@@ -118,7 +119,7 @@ class BoundedConnection(Connection):
         login: the header with which a user has logged in, the user and their id; see `callers`.
         kept_bytes: the approximate memory of open calls, with messages that are incomplete or not read.
         hangs_up: the connection closes as soon as one of its calls ends.
-        farewell: why it was closed, if the other side has said so.
+        farewell: why the other side is closing it; empty until its GOAWAY has arrived.
     """
 
     greeting: Greeting | None = None
@@ -150,10 +151,10 @@ class BoundedConnection(Connection):
     def create_stream(self, *, stream_id: int | None = None, wrapper: Wrapper | None = None) -> Stream:
         """Without `stream_id`, the stream is for an outgoing call.
 
-        Raises `ConnectionResetError` if the other side has closed the connection since it was opened.
+        Raises `ConnectionResetError` if the other side has closed the connection, or is closing it.
         """
-        if stream_id is None and self.is_closing():
-            raise ConnectionResetError(self.farewell or "the connection was closed")
+        if stream_id is None and (self.farewell or self.is_closing()):
+            raise ConnectionResetError(self.farewell or _CLOSED)
         return BoundedStream(self, self._connection, self._transport, stream_id=stream_id, wrapper=wrapper)
 
 
@@ -171,9 +172,15 @@ class TolerantProcessor(EventsProcessor):
             super().process(event)
 
     def process_connection_terminated(self, event: ConnectionTerminated) -> None:
-        if event.additional_data:
-            self.connection.farewell = event.additional_data.decode("utf-8", "replace")
-        self.close()
+        """Handle GOAWAY. Unless it reports an error, calls in progress go on, and the caller closes the connection.
+
+        The frame's last stream counts only streams that its receiver opened, so it says nothing to a server.
+        """
+        self.connection.farewell = (event.additional_data or b"").decode("utf-8", "replace") or _CLOSED
+        is_client = http2_of(self.connection).config.client_side
+        is_refused = is_client and max(self.streams, default=0) > (event.last_stream_id or 0)
+        if event.error_code != ErrorCodes.NO_ERROR or is_refused or not self.streams:
+            self.close()
 
     def close(self, reason: str = "Connection closed") -> None:
         """End all calls. The reason that the other side gave wins, even if the socket closes before they notice."""
@@ -295,7 +302,7 @@ class BoundedProtocol(H2Protocol):
         """Like grpclib's method, but with the classes of this module, larger frames, and a limit for connections."""
         self._transport = cast(asyncio.Transport, transport)
         keep_from_children(self)
-        http2 = H2Connection(config=self.h2_config)
+        http2 = GracefulH2Connection(config=self.h2_config)
         http2.initiate_connection()
         initial = http2.local_settings.initial_window_size
         http2.increment_flow_control_window(self.config.http2_connection_window_size - initial)

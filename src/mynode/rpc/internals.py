@@ -14,12 +14,14 @@ from grpclib.protocol import Connection, Stream
 from grpclib.server import Server
 from grpclib.server import Stream as ServerCall
 from h2.connection import H2Connection
+from h2.errors import ErrorCodes
+from h2.events import ConnectionTerminated, Event
 from h2.frame_buffer import FrameBuffer
 from h2.stream import H2Stream, StreamState
 
 PRIVATE: Final = {
     Connection: ("_connection", "_transport"),
-    H2Connection: ("incoming_buffer", "_inbound_flow_control_window_manager"),
+    H2Connection: ("incoming_buffer", "_inbound_flow_control_window_manager", "_receive_goaway_frame"),
     H2Stream: ("state_machine", "outbound_flow_control_window", "_inbound_window_manager", "_expected_content_length"),
     Server: ("_handlers", "_protocol_factory"),
     Channel: ("_protocol_factory",),
@@ -30,6 +32,21 @@ PRIVATE: Final = {
 }
 """The private attributes by class. `BoundedServer` and `BoundedChannel` override `_protocol_factory`."""
 _OPEN: Final = StreamState.OPEN
+
+
+class GracefulH2Connection(H2Connection):
+    """Stays usable after a GOAWAY without an error, so that calls in progress can finish (RFC 9113, section 6.8).
+
+    h2 itself refuses to send or receive anything after any GOAWAY.
+    """
+
+    def _receive_goaway_frame(self, frame: Any) -> tuple[list[Any], list[Event]]:
+        if frame.error_code != ErrorCodes.NO_ERROR:
+            return super()._receive_goaway_frame(frame)
+        event = ConnectionTerminated()
+        event.error_code, event.last_stream_id = ErrorCodes.NO_ERROR, frame.last_stream_id
+        event.additional_data = frame.additional_data or None
+        return [], [event]
 
 
 class Servable(Protocol):

@@ -13,11 +13,11 @@ from grpclib.const import Cardinality, Handler
 from h2.config import H2Configuration
 from h2.connection import H2Connection
 from h2.errors import ErrorCodes
-from h2.events import ConnectionTerminated, PingReceived, StreamReset
+from h2.events import ConnectionTerminated, PingReceived, StreamEnded, StreamReset
 
 from mynode.base.limits import FIRST_MESSAGE_TIMEOUT_S, KEEPALIVE_S, MAX_UNSENT_BYTES
 from mynode.rpc import http2
-from mynode.rpc.bridge import as_asyncio, open_bridge
+from mynode.rpc.bridge import as_asyncio, in_asyncio, open_bridge
 from mynode.rpc.http2 import CALL_BYTES, HTTP2_FRAME_BYTES, WINDOW_BYTES, BoundedProtocol, BoundedServer
 from mynode.rpc.protobuf import ErrorDetailCodec, MessageCodec
 
@@ -361,3 +361,29 @@ async def test_stopping_says_goodbye(side: Side) -> None:
     assert not any(isinstance(event, StreamReset) for event in events)
     assert side.transport.closing
     side.protocol.stop()
+
+
+def goaway(code: ErrorCodes) -> bytes:
+    """As raw bytes, since h2 would not read any more after sending it."""
+    return b"\0\0\x08\x07\0\0\0\0\0" + bytes(4) + code.to_bytes(4)
+
+
+async def test_calls_in_progress_outlive_a_clients_goaway(side: Side) -> None:
+    side.client.send_headers(1, HEADERS)
+    side.exchange()
+    side.protocol.data_received(goaway(ErrorCodes.NO_ERROR))
+    side.client.send_data(1, b"the rest", end_stream=True)
+    side.exchange()
+    stream = side.protocol.processor.streams[1]
+    assert await in_asyncio(stream.recv_data(8)) == b"the rest"
+    await in_asyncio(stream.send_headers([(":status", "200")], end_stream=True))
+    assert StreamEnded in map(type, side.exchange())
+    assert not side.transport.closing
+
+
+@pytest.mark.parametrize(("calls", "code"), [(0, ErrorCodes.NO_ERROR), (1, ErrorCodes.INTERNAL_ERROR)])
+async def test_a_goaway_without_calls_or_with_an_error_closes(side: Side, calls: int, code: ErrorCodes) -> None:
+    if calls:
+        side.client.send_headers(1, HEADERS)
+    side.protocol.data_received(side.client.data_to_send() + goaway(code))
+    assert side.transport.closing
