@@ -9,15 +9,19 @@
 | sql-retryable     | `true` or `false`                                                     |
 
 The details of the status contain the same as a `mynode.v1.ErrorDetail`, which grpcurl prints.
+
+By default, gRPC clients refuse trailers of more than 8 KiB, and then lose the SQLSTATE too. So long texts are cut.
 """
 
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_right
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Final, TypeVar
 
+import msgspec
 import structlog
 from grpclib.const import Handler, Status
 from grpclib.exceptions import GRPCError
@@ -26,6 +30,7 @@ from grpclib.server import Stream
 from h2.exceptions import StreamClosedError
 
 from mynode.base.errors import InvariantViolation, MyNodeError
+from mynode.base.limits import KIB
 from mynode.base.remote_errors import error_from_wire
 from mynode.rpc.generated.mynode.v1 import ErrorDetail
 from mynode.rpc.methods import Method
@@ -36,6 +41,10 @@ Request = TypeVar("Request", bound=ProtoMessage)
 Response = TypeVar("Response", bound=ProtoMessage)
 
 log = structlog.get_logger(__name__)
+
+TEXTS_BYTES: Final = 7 * KIB
+"""How much of the trailers the message, hint and detail may take together. All the rest takes less than 1 KiB."""
+_CUT: Final = "..."
 
 _STATUS_BY_SQLSTATE: Final[Mapping[str, Status]] = {
     "08P01": Status.INVALID_ARGUMENT,
@@ -87,6 +96,30 @@ _STATUS_BY_CLASS: Final[Mapping[str, Status]] = {
 def status_of(sqlstate: str) -> Status:
     """The gRPC status code for a SQLSTATE."""
     return _STATUS_BY_SQLSTATE.get(sqlstate) or _STATUS_BY_CLASS.get(sqlstate[:2], Status.INTERNAL)
+
+
+def fitted(error: ErrorInfo) -> ErrorInfo:
+    """The error with texts that fit `TEXTS_BYTES`. They get equal shares, and short ones leave theirs to others."""
+    texts = {"message": error.message, "hint": error.hint or "", "detail": error.detail or ""}
+    left_bytes, changes = TEXTS_BYTES, {}
+    for done, name in enumerate(sorted(texts, key=lambda name: _wire_bytes(texts[name][:TEXTS_BYTES]))):
+        text = _cut(texts[name], left_bytes // (len(texts) - done))
+        left_bytes -= _wire_bytes(text)
+        changes[name] = text or getattr(error, name)
+    return msgspec.structs.replace(error, **changes)
+
+
+def _cut(text: str, most_bytes: int) -> str:
+    text = text[:most_bytes].encode("utf-8", "replace").decode()
+    if _wire_bytes(text) <= most_bytes:
+        return text
+    return text[: bisect_right(range(len(text)), most_bytes, key=lambda end: _wire_bytes(text[:end] + _CUT)) - 1] + _CUT
+
+
+def _wire_bytes(text: str) -> int:
+    """Each text is sent twice: percent-encoded, and in the base64 of the details."""
+    data = text.encode("utf-8", "replace")
+    return len(encode_grpc_message(data.decode())) + (4 * len(data) + 2) // 3
 
 
 def trailers_of(error: ErrorInfo) -> dict[str, str]:
@@ -143,6 +176,7 @@ def handler(
 
 
 async def _fail(stream: Stream[Request, ProtoMessage], error: ErrorInfo) -> None:
+    error = fitted(error)
     with suppress(StreamClosedError):  # The caller has left.
         await stream.send_trailing_metadata(
             status=status_of(error.sqlstate),

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 from grpclib.const import Status
-from grpclib.metadata import encode_metadata
+from grpclib.metadata import encode_bin_value, encode_grpc_message, encode_metadata
 
 from mynode.base import errors
 from mynode.base.errors import MyNodeError
-from mynode.rpc.errors import status_of, trailers_of
+from mynode.rpc.errors import _fail, fitted, status_of, trailers_of
+from mynode.rpc.protobuf import ErrorDetailCodec
 from mynode.session.api import ErrorInfo
 
 
@@ -60,3 +61,27 @@ def test_trailers_are_valid_metadata_whatever_the_text() -> None:
         "sql-position": "8",
         "sql-hint": "N%C3%A5got%0D%0Aannat: 100 %25",
     }
+
+
+@pytest.mark.parametrize("letter", ["a", "%", "é", "\U0001f600", "\ud800"])
+@pytest.mark.parametrize("lengths", [(50_000, 0, 0), (9, 9, 50_000), (9_000, 9_000, 9_000), (700, 700, 700)])
+async def test_trailers_fit_what_clients_accept(letter: str, lengths: tuple[int, int, int]) -> None:
+    sent: list[tuple[str, str]] = [(":status", "200"), ("content-type", "application/grpc+proto")]
+
+    class Stream:
+        async def send_trailing_metadata(self, status, status_message, status_details, metadata):
+            details = encode_bin_value(ErrorDetailCodec().encode(status, status_message, status_details)).decode()
+            sent.extend([("grpc-status", "16"), ("grpc-message", encode_grpc_message(status_message))])
+            sent.extend([("grpc-status-details-bin", details), *encode_metadata(metadata)])
+
+    message, hint, detail = [letter * length for length in lengths]
+    await _fail(Stream(), ErrorInfo("23514", message, 2**31 - 1, hint, detail, False))
+    assert sum(len(name) + len(value) + 32 for name, value in sent) < 8192
+
+
+def test_only_long_texts_are_cut() -> None:
+    short = ErrorInfo("23514", "check failed", None, None, "é" * 700, False)
+    assert fitted(short) == short
+    cut = fitted(ErrorInfo("23514", "check failed", None, "Try again.", "é" * 20_000, False))
+    assert (cut.message, cut.hint) == ("check failed", "Try again.")
+    assert cut.detail.endswith("é" * 700 + "...")
