@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-from io import BytesIO
 from typing import Any
-from urllib.request import Request
 
 import pytest
 import trio
@@ -62,16 +60,13 @@ async def test_spans_reach_a_collector_that_was_down(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sending, posted = trio.open_memory_channel[Any](2)
-    failures = [ConnectionRefusedError("refused")]
+    answers = [(5, "too old"), (0, "")]
 
-    def urlopen(request: Request, timeout: float) -> BytesIO:
-        assert isinstance(request.data, bytes)
-        trio.from_thread.run_sync(sending.send_nowait, json.loads(request.data))
-        if failures:
-            raise failures.pop()
-        return BytesIO()
+    async def post(_url: str, request: bytes) -> tuple[int, str]:
+        sending.send_nowait(json.loads(request))
+        return answers.pop(0)
 
-    monkeypatch.setattr(spans, "urlopen", urlopen)
+    monkeypatch.setattr(spans, "post", post)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(3, seed=1, nursery=nursery)
         await cluster.start_all()
@@ -86,7 +81,7 @@ async def test_spans_reach_a_collector_that_was_down(
             await client.execute(f"INSERT INTO t VALUES ('secret') /*traceparent='00-{'a' * 32}-{'b' * 16}-01'*/")
             body = await posted.receive()
         nursery.cancel_scope.cancel()
-    assert "traces dropped" in str(logs)
+    assert "5 rejected: too old" in str(logs)
     assert "secret" not in str(body)
     root, *steps = [span for each in body["resourceSpans"] for span in each["scopeSpans"][0]["spans"]]
     assert (root["name"], root["parentSpanId"]) == ("INSERT", "b" * 16)

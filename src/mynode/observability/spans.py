@@ -3,7 +3,7 @@
 Each statement is a span. Each step is a child span on its node, starting at that node's previous step. If the statement
 has a comment `/*traceparent='00-…'*/`, as sqlcommenter writes it, it becomes a part of that trace.
 
-Statements never wait for the collector: if it is slow or down, their traces are dropped, with a warning.
+Statements never wait for the collector: if it stays slow or down, their traces are dropped, with a warning.
 """
 
 from __future__ import annotations
@@ -11,10 +11,8 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Sequence
-from http.client import HTTPException
 from secrets import token_hex
 from typing import Final, TypeAlias
-from urllib.request import Request, urlopen
 
 import structlog
 import trio
@@ -24,6 +22,7 @@ from mynode.actors.ports import NodeIdentity
 from mynode.actors.tracer import TRACES_KEPT, Tracer
 from mynode.base.ids import NodeId
 from mynode.base.seldom import Seldom
+from mynode.observability.otlp import ExportError, post
 from mynode.session.standing import Standings
 from mynode.session.tracing import EXPLANATIONS, Mark, Point, Trace
 
@@ -31,7 +30,6 @@ log = structlog.get_logger(__name__)
 
 Json: TypeAlias = dict[str, object]
 
-TIMEOUT_S: Final = 5
 _INTERNAL, _SERVER = 1, 2
 _ERROR: Final = 2
 _PARENT: Final = re.compile(r"traceparent='00-([0-9a-f]{32})-([0-9a-f]{16})-")
@@ -44,13 +42,13 @@ async def export_spans(url: str, identity: NodeIdentity, standings: Standings, t
     waiting: Inbox[tuple[Trace, Json]] = Inbox(TRACES_KEPT)
     seldom = Seldom()
 
-    def warn(reason: str) -> None:
-        if (left_out := seldom.due("dropped")) is not None:
-            log.warning("traces dropped", reason=reason, **left_out)
+    def warn(what: str, reason: str) -> None:
+        if (left_out := seldom.due(what)) is not None:
+            log.warning(what, reason=reason, **left_out)
 
     def take(trace: Trace, sql: str) -> None:
         if not waiting.post((trace, _root(sql, standings.statistics.counts_of(sql).text, trace.sqlstate))):
-            warn("the collector is too slow")
+            warn("traces dropped", "the collector is too slow")
 
     async def collect(trace: Trace, root: Json, spans: dict[NodeId, list[Json]]) -> None:
         for node, span in _spans(root, trace.marks(await tracer.collect(trace.proposals)), identity.node_id):
@@ -63,9 +61,14 @@ async def export_spans(url: str, identity: NodeIdentity, standings: Standings, t
             for trace, root in await waiting.drain():
                 nursery.start_soon(collect, trace, root, spans)
         try:
-            await trio.to_thread.run_sync(_post, url, identity.cluster_id, spans, abandon_on_cancel=True)
-        except (OSError, HTTPException, ValueError) as error:
-            warn(str(error))
+            rejected, remark = await post(url, _request(identity.cluster_id, spans))
+        except ExportError as error:
+            warn("traces not delivered", str(error))
+        else:
+            if rejected:
+                warn("the collector rejected spans", f"{rejected} rejected: {remark or 'no reason given'}")
+            elif remark:
+                warn("the collector warns", remark)
 
 
 def _root(sql: str, without_literals: str, sqlstate: str | None) -> Json:
@@ -104,7 +107,7 @@ def _attributes(texts: dict[str, str]) -> list[Json]:
     return [{"key": key, "value": {"stringValue": text}} for key, text in texts.items()]
 
 
-def _post(url: str, cluster_id: str, spans: dict[NodeId, list[Json]]) -> None:
+def _request(cluster_id: str, spans: dict[NodeId, list[Json]]) -> bytes:
     service = {"service.name": "mynode", "service.namespace": cluster_id}
     resources = [
         {
@@ -113,5 +116,4 @@ def _post(url: str, cluster_id: str, spans: dict[NodeId, list[Json]]) -> None:
         }
         for node, of_node in spans.items()
     ]
-    body = json.dumps({"resourceSpans": resources}).encode()
-    urlopen(Request(url, body, {"Content-Type": "application/json"}), timeout=TIMEOUT_S).close()
+    return json.dumps({"resourceSpans": resources}).encode()
