@@ -3,7 +3,7 @@
 | request                  | answer                                                                       |
 |--------------------------|------------------------------------------------------------------------------|
 | `GET /`                  | the page, which gets its modules from `/static/`                             |
-| `GET /architecture/NAME` | a chapter of the documentation                                               |
+| `GET /architecture/NAME` | a chapter of the documentation; its other pages are at their paths, too      |
 | `GET /api/events`        | what happens in the cluster, see `console.events`                            |
 | `POST /api/sql`          | runs `sql` in the session of the `page`, perhaps on one `node`               |
 | `POST /api/overview`     | tables, sessions and slow statements, see `console.overview`                 |
@@ -128,6 +128,8 @@ class Console:
                 Route("/api/leader", self._make_leader, methods=["POST"]),
                 Route("/api/bank", self._order_bank, methods=["POST"]),
                 Mount("/static", StaticFiles(directory=STATIC)),
+                Route("/{name:path}.md", show_chapter),
+                Route("/pictures/{name:path}", show_chapter),
             ],
             middleware=[Middleware(SameSiteOnly, key=key)],
             exception_handlers={MyNodeError: _failed},
