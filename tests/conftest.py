@@ -1,4 +1,4 @@
-"""What all tests share: the options `--rewrite` and `--schedule`, and Ctrl-C."""
+"""What all tests share: the options `--rewrite`, `--schedule` and `--no-skips`, and Ctrl-C."""
 
 from __future__ import annotations
 
@@ -52,6 +52,16 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="write what the golden scripts print now into their files")
     parser.addoption("--schedule", default="0", help="the seed of the order in which Trio runs tasks")
+    parser.addoption("--no-skips", action="store_true", help="fail if a test without the mark may_skip is skipped")
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    if reporter is not None and session.config.getoption("--no-skips"):
+        for report in reporter.stats.get("skipped", ()):
+            if "may_skip" not in getattr(report, "keywords", ()):
+                reporter.write_line(f"\n--no-skips: {report.nodeid} was skipped", red=True)
+                session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
 
 
 @pytest.fixture

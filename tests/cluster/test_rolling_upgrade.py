@@ -20,7 +20,7 @@ from mynode.trio import connect
 OLDER = "d7b95e6"
 REPOSITORY = Path(mynode.__file__).parents[2]
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.may_skip]
 
 
 def older_source(directory: Path) -> Path:

@@ -127,7 +127,8 @@ def test_what_is_as_good_as_a_value_becomes_one(given: object, expected: Value) 
 
 
 def test_the_scalars_of_numpy() -> None:
-    numpy = pytest.importorskip("numpy")
+    import numpy
+
     given = {
         numpy.int64(-5): -5,
         numpy.uint8(5): 5,
@@ -153,11 +154,11 @@ def test_the_scalars_of_numpy() -> None:
 
 
 def test_the_scalars_of_pandas() -> None:
-    pandas = pytest.importorskip("pandas")
+    import pandas
+
     oslo = pandas.Timestamp("2026-01-02 13:00:00.000007999", tz="Europe/Oslo")
     assert sent(pandas.NA, pandas.NaT, oslo) == (None, None, datetime(*NOON, tzinfo=UTC))
-    with pytest.raises(DatatypeMismatchError):
-        sent(pandas.Timedelta("1s"))
+    assert repr(sent(pandas.Timedelta("1 day 2.000003999s"))) == repr(sent(timedelta(1, 2, 3)))
 
 
 def test_the_statement_is_a_text() -> None:

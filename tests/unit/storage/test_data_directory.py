@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import tempfile
 from contextlib import suppress
 from pathlib import Path
 
@@ -86,13 +87,17 @@ def test_a_path_that_is_no_directory_is_refused(tmp_path: Path) -> None:
             DataDirectory.open(path, 3, "cluster-a")
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root may write everywhere")
-def test_an_unwritable_directory_is_refused(tmp_path: Path) -> None:
-    tmp_path.chmod(0o500)
-    for path in (tmp_path, tmp_path / "below"):
-        with pytest.raises(DataDirectoryError, match=r"cannot use data directory .*: Permission denied"):
-            DataDirectory.open(path, 3, "cluster-a")
-    tmp_path.chmod(0o700)
+def test_an_unwritable_directory_is_refused() -> None:
+    user = os.geteuid()
+    with tempfile.TemporaryDirectory() as name:
+        Path(name).chmod(0o555)
+        os.seteuid(user or 65534)  # Root may write everywhere.
+        try:
+            for path in (Path(name), Path(name, "below")):
+                with pytest.raises(DataDirectoryError, match=r"cannot use data directory .*: Permission denied"):
+                    DataDirectory.open(path, 3, "cluster-a")
+        finally:
+            os.seteuid(user)
 
 
 def test_a_log_without_identity_is_refused(tmp_path: Path) -> None:
