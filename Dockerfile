@@ -5,6 +5,7 @@ FROM ${BASE_IMAGE} AS build
 WORKDIR /build
 RUN python3 -m venv /opt/mynode
 COPY pyproject.toml constraints.txt README.md LICENSE ./
+COPY docs docs
 COPY src src
 RUN /opt/mynode/bin/pip install --no-cache-dir --disable-pip-version-check --constraint constraints.txt .
 

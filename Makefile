@@ -4,7 +4,7 @@ BIN := .venv/bin
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench test lint unit soak metamorphic comparison isolation clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench test lint unit floors soak metamorphic comparison isolation clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -35,7 +35,13 @@ lint: .venv/.dev ## Check style, types and layers
 
 unit: .venv/.dev ## Run all tests, with a worker for each processor and one for the clusters, which mostly wait
 	@$(BIN)/python -m compileall -q src tests # else each node a test starts may compile 500 modules
-	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --maxprocesses 8 --dist loadgroup
+	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --maxprocesses 8 --dist loadgroup $(PYTEST_FLAGS)
+
+floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowest version of each dependency; needs Python 3.11
+	$(BIN)/python -m venv --clear .venv-floors
+	$(BIN)/python tools/floors.py >.venv-floors/floors.txt
+	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[dev]'
+	.venv-floors/bin/pytest $(or $(TESTS),--numprocesses auto --maxprocesses 8 --dist loadgroup)
 
 soak: .venv/.dev ## Run the random tests for much longer, and the async tests with other schedules
 	MYNODE_LONG=1 $(BIN)/pytest tests/property tests/unit/sql/test_function_turns.py tests/unit/storage --numprocesses auto --maxprocesses 8 --dist loadgroup
@@ -79,7 +85,7 @@ clean: ## Remove the data of the cluster and all caches
 	rm -rf data .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache
 
 distclean: clean ## Remove the virtual environments too
-	rm -rf .venv .venv-clients
+	rm -rf .venv .venv-clients .venv-floors
 
 # The stamps say what is installed, so that a second start installs nothing: .runtime what a node needs, .dev what the
 # tests need on top of it.
