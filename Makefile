@@ -40,7 +40,7 @@ unit: .venv/.dev ## Run all tests, with a worker for each processor and one for 
 floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowest version of each dependency; needs Python 3.11
 	$(BIN)/python -m venv --clear .venv-floors
 	$(BIN)/python tools/floors.py >.venv-floors/floors.txt
-	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[dev]'
+	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[test]'
 	.venv-floors/bin/pytest $(or $(TESTS),--numprocesses auto --maxprocesses 8 --dist loadgroup)
 
 soak: .venv/.dev ## Run the random tests for much longer, and the async tests with other schedules
