@@ -45,6 +45,7 @@ floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowe
 
 soak: .venv/.dev ## Run the random tests for much longer, and the async tests with other schedules
 	MYNODE_LONG=1 $(BIN)/pytest tests/property tests/unit/sql/test_function_turns.py tests/unit/storage --numprocesses auto --maxprocesses 8 --dist loadgroup
+	MYNODE_LONG=1 $(BIN)/pytest tests/unit tests/cluster -m 'hypothesis or cluster' --numprocesses auto --maxprocesses 8 --dist loadgroup
 	@for round in 1 2 3 4 5; do \
 	(set -x; $(BIN)/pytest tests/integration tests/unit -m trio --schedule $$(date +%s) --numprocesses auto --maxprocesses 8) || exit; done
 

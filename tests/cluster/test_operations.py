@@ -13,6 +13,7 @@ from mynode.base.cluster_token import TOKEN_FILE
 from mynode.base.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.cluster.survey import wait_for_leader
 from mynode.testing.cluster import RealCluster
+from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import STEADY_LEADER, real_cluster, run_mynode, until_answers
 from tests.support.load import load
 
@@ -73,20 +74,21 @@ async def test_from_one_node_to_three_and_back_under_load(tmp_path: Path) -> Non
             assert await cluster.wait_for_end(1) == EXIT_REMOVED, "it knows, and does not come back"
 
 
-async def test_from_one_node_to_seven_and_back_to_one_under_load(tmp_path: Path) -> None:
+async def test_from_one_node_to_many_and_back_to_one_under_load(tmp_path: Path) -> None:
     """The client is given the first node only, and learns of the others. Every second node that leaves is the leader,
     which hands over first. No request fails.
     """
+    most = 7 if IS_SOAK else 4
     async with real_cluster(tmp_path, nodes=1) as cluster:
         await cluster.wait_for_leader()
-        nodes = {1: cluster.addresses[0]} | {node_id: await cluster.join(node_id) for node_id in range(2, 8)}
+        nodes = {1: cluster.addresses[0]} | {node_id: await cluster.join(node_id) for node_id in range(2, most + 1)}
         everybody = ",".join(map(str, nodes.values()))
         async with mynode.trio.connect(str(nodes[1]), spread="round_robin") as client, load(client, 2) as work:
-            for node_id in range(2, 8):
+            for node_id in range(2, most + 1):
                 await until_answers(nodes[node_id])
                 assert (await run_mynode("members", "add", f"{node_id}={nodes[node_id]}", everybody))[0] == 0
                 await work.more(5)
-            for number in range(6):
+            for number in range(most - 1):
                 with trio.fail_after(60):
                     leader = await wait_for_leader(tuple(nodes.values()))
                 gone = leader if number % 2 == 0 else next(node_id for node_id in nodes if node_id != leader)

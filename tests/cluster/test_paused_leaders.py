@@ -11,11 +11,12 @@ import trio
 
 import mynode.trio
 from mynode.testing.registers import Registers, describe, read_with
+from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import real_cluster
 
 pytestmark = pytest.mark.cluster
 
-PAUSES = 3
+PAUSES = 10 if IS_SOAK else 2
 WORKERS = 4
 
 

@@ -1,4 +1,4 @@
-"""`mynode torture`, for a minute: the whole way from real processes to the report."""
+"""A short `mynode torture`: the whole way from real processes to the report."""
 
 from __future__ import annotations
 
@@ -12,8 +12,11 @@ from mynode.base.errors import ConfigError
 from mynode.torture.main import run_torture
 from mynode.torture.nemesis import FAULTS
 from mynode.torture.workloads import WORKLOADS
+from tests.support.examples import IS_SOAK
 
 pytestmark = pytest.mark.cluster
+
+SECONDS = "60" if IS_SOAK else "10"
 
 
 def test_an_unknown_fault_is_refused(tmp_path: Path) -> None:
@@ -23,7 +26,7 @@ def test_an_unknown_fault_is_refused(tmp_path: Path) -> None:
 
 def test_torture_finds_nothing_wrong_and_reports_it(tmp_path: Path) -> None:
     """In a process of its own, which may move to another network namespace."""
-    command = [sys.executable, "-m", "mynode", "torture", "--seconds", "60", "--out", str(tmp_path)]
+    command = [sys.executable, "-m", "mynode", "torture", "--seconds", SECONDS, "--out", str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     page = (tmp_path / "report.html").read_text("utf-8")

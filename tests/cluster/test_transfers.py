@@ -14,7 +14,8 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.client.session import Session
-from mynode.testing.cluster import RealCluster, real_cluster
+from mynode.testing.cluster import RealCluster
+from tests.support.forked_nodes import real_cluster
 
 pytestmark = pytest.mark.cluster
 
