@@ -181,8 +181,8 @@ BUGS = {
     ],
 }
 ALL = {bug.name: (layer, bug) for layer, bugs in BUGS.items() for bug in bugs}
-OBVIOUS = ("reads of keys are left out of validation", "a script is rolled back at its end")
-"""Nearly every seed shows these, even in a short run."""
+OBVIOUS = ("reads of keys are left out of validation",)
+"""Nearly every seed shows these, even in a short run. `make soak` searches for all."""
 
 
 def finding(bug: Bug, seed: int, steps: int) -> str:

@@ -45,7 +45,7 @@ def test_reads_and_writes_run_in_groups(monkeypatch: pytest.MonkeyPatch) -> None
 
 def test_a_seed_is_one_run_to_the_byte() -> None:
     """In processes of their own, whose hashes of bytes and texts differ."""
-    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "7", "--steps", "3"]
+    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "7", "--steps", "6" if IS_SOAK else "2"]
     runs = [
         subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": seed}, capture_output=True, check=True).stdout
         for seed in ("1", "2")
