@@ -27,6 +27,8 @@
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
 default there are no grants, but everybody may use `public` and connect to databases. Everything except uses and key
 columns can have a comment. Primary keys and indexes can also have a constraint_comment.
+
+The options of a view are a comment before its query, because older nodes keep only the fields that they know.
 """
 
 from __future__ import annotations
@@ -125,7 +127,7 @@ def encode_view(view: View) -> bytes:
         "format": _FORMAT,
         "name": view.name,
         "columns": [(column.name, _encode_type(column.type)) for column in view.columns],
-        "query": view.query,
+        "query": f"/* {' '.join(view.options)} */{view.query}" if view.options else view.query,
         "uses": [(use.written, use.table, use.columns) for use in view.uses],
     }
     if view.schema != PUBLIC:
@@ -157,9 +159,13 @@ def _decode(record: bytes) -> Table | View | Sequence:
     if "query" in fields:
         columns = tuple(ViewColumn(name, _decode_type(type_)) for name, type_ in fields["columns"])
         uses = tuple(ViewUse(*use) for use in fields["uses"])
+        options, _, query = (
+            fields["query"][2:].partition("*/") if fields["query"].startswith("/*") else ("", "", fields["query"])
+        )
         return View(
-            *(fields["name"], columns, fields["query"], uses, fields.get("comment"), fields.get("schema", PUBLIC)),
+            *(fields["name"], columns, query, uses, fields.get("comment"), fields.get("schema", PUBLIC)),
             **_decode_access(fields),
+            options=tuple(options.split()),
         )
     return _decode_table(fields)
 

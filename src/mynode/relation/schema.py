@@ -320,6 +320,7 @@ class View(Frozen):
     Attributes:
         query: SQL text; `uses` tells what its names of tables and columns refer to.
         uses: the tables and views that the query itself uses, by `written` in code-point order.
+        options: as `pg_class.reloptions` shows them, such as `security_barrier=true`.
     """
 
     name: str
@@ -330,6 +331,17 @@ class View(Frozen):
     schema: str = PUBLIC
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = ()
+    options: tuple[str, ...] = ()
+
+    @property
+    def is_barrier(self) -> bool:
+        """Whether the conditions of its readers must not see the rows that its query rejects."""
+        return "security_barrier=true" in self.options
+
+    @property
+    def is_invoker(self) -> bool:
+        """Whether its reader needs the privileges on its tables, instead of its owner."""
+        return "security_invoker=true" in self.options
 
     @property
     def key(self) -> RelationKey:

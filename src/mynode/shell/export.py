@@ -71,6 +71,8 @@ _DOMAINS: Final = """SELECT concat(format('CREATE DOMAIN %I.%I AS ', nspname, ty
         (SELECT string_agg(format(' CONSTRAINT %I %s', conname, pg_get_constraintdef(c.oid)), '' ORDER BY conname)
             FROM pg_constraint AS c WHERE contypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'd' ORDER BY t.oid"""
+_VIEW: Final = """SELECT concat('WITH (' || array_to_string(reloptions, ', ') || ') ', 'AS', pg_get_viewdef(oid))
+    FROM pg_class WHERE oid = ?::oid"""
 _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
         format('START %s INCREMENT %s MINVALUE %s MAXVALUE %s%s', seqstart, seqincrement, seqmin, seqmax,
             CASE WHEN seqcycle THEN ' CYCLE' END),
@@ -237,11 +239,7 @@ async def _read_schema(session: Session) -> _Schema:
             ((last, is_called),) = await texts(f"SELECT last_value, is_called::text FROM {name}")
             after.append(f"SELECT setval({_literal(name)}, {last}, {is_called})")
         before += [create for (create,) in await texts(_DOMAINS)]  # after the sequences, which their defaults can use
-        views = {
-            name: (await texts("SELECT pg_get_viewdef(?::oid)", oid))[0][0]
-            for oid, name, kind in relations
-            if kind == "v"
-        }
+        views = {name: (await texts(_VIEW, oid))[0][0] for oid, name, kind in relations if kind == "v"}
     tables = [
         _table(
             *(name, identities),
@@ -294,7 +292,7 @@ def _in_order(views: dict[str, str]) -> list[str]:
         for other in views:
             if re.search(rf"(?<!\w){re.escape(other)}(?!\w)", views[name]):
                 create(other)
-        created.append(f"CREATE VIEW {name} AS {views[name].strip().rstrip(';')}")
+        created.append(f"CREATE VIEW {name} {views[name].rstrip(';')}")
 
     for name in views:
         create(name)

@@ -50,6 +50,7 @@ from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalog
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import (
@@ -84,7 +85,7 @@ from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.ast.explain import ExplainFormat
-from mynode.sql.syntax.parser import parse
+from mynode.sql.syntax.parser import parse, parse_stored_query
 from mynode.sql.syntax.similar import General, Opening, Shape, general_of, opening_of, shape_of
 from mynode.storage.tree import Tree
 from mynode.values.types import JSON, TEXT, Row, SqlType, python_types
@@ -387,6 +388,7 @@ class _Planned(Frozen):
         needs_literals: whether the plan can be better with literals instead of the parameters.
         needs: the privileges that it needs.
         insert_all: see `Builder.insert_all`.
+        writes: whether one of its views calls `nextval` or `setval`.
     """
 
     columns: tuple[ColumnInfo, ...]
@@ -398,6 +400,7 @@ class _Planned(Frozen):
     needs: Needs
     execute: Execute
     insert_all: Callable[[], Callable[[Sequence[Row]], Execute] | None]
+    writes: bool
 
 
 def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes], _Planned]) -> _Planned:
@@ -454,7 +457,12 @@ def _plan(
     return _Planned(
         *(_result_columns(node), parameters.types(), used, views, sizes, needs_literals, needs, execute),
         insert_all=cache(partial(builder.insert_all, node)),
+        writes=any(map(_calls_sequence, tables.used_views.values())),
     )
+
+
+def _calls_sequence(view: View) -> bool:
+    return "val" in view.query.lower() and calls_sequence(view.query, parse_stored_query(view.query))
 
 
 def _with_notices(execute: Execute, notices: tuple[Notice, ...]) -> Execute:
@@ -525,7 +533,7 @@ class PreparedStatement:
         is_read_only: bool,
     ) -> None:
         self.columns = planned.columns
-        self.is_read_only = is_read_only
+        self.is_read_only = is_read_only and not planned.writes
         self.needs = planned.needs
         self.sizes = planned.sizes
         self.needs_literals = planned.needs_literals

@@ -9,13 +9,15 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from decimal import Decimal
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.values.documents import Json
+from mynode.values.intervals import Interval
 from mynode.values.records import Record
-from mynode.values.types import SqlType, Value
+from mynode.values.types import FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
 
 OrderKey: TypeAlias = tuple[object, ...]
 
@@ -163,3 +165,33 @@ def numeric_less(left: Decimal, right: Decimal) -> bool:
 def numeric_less_or_equal(left: Decimal, right: Decimal) -> bool:
     """`left <= right`, where NaN is the greatest number."""
     return right != right or (left == left and left <= right)
+
+
+_HAS_EQUAL_FORMS: Final = frozenset((NUMERIC, REAL, FLOAT, INTERVAL, JSONB))
+
+
+def has_equal_forms(type_: SqlType) -> bool:
+    """Whether values can be equal but not the same: 1.0 and 1.00, 0.0 and -0.0, `1 month` and `30 days`."""
+    single = (type_.element or type_).base
+    return single in _HAS_EQUAL_FORMS or single.oid == RECORD.oid
+
+
+def exact(value: object) -> Hashable:
+    """A key that two values of one type share only if no function can tell them apart.
+
+    Whatever lets one value stand for another, such as a cache, must compare these keys and not the values.
+    """
+    match value:
+        case str() | int() | None:
+            return value
+        case Decimal() | float():
+            return str(value)
+        case Interval():
+            return value.parts
+        case Json():
+            return value.text
+        case Record():
+            return value.names, exact(value.values)
+        case tuple():
+            return tuple(map(exact, with_pauses(value)))
+    return value

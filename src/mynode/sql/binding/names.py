@@ -84,7 +84,7 @@ class TableNames:
         """
         inner = TableNames(self.catalog)
         inner.used, inner.used_views = self.used, self.used_views
-        inner.needs, inner._reader = self.needs, view.owner
+        inner.needs, inner._reader = self.needs, None if view.is_invoker else view.owner
         inner._bound = {use.written: use for use in view.uses}
         return inner
 

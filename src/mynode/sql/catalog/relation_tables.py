@@ -80,6 +80,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
             *(len(_columns(relation)), len(table.checks) if table else 0, kind == "v"),
             *(table is not None and bool(table.foreign_keys or table.referenced_by), True, "d" if kind == "r" else "n"),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
+            (of.options or None) if isinstance(of, View) else None,
         )
 
 
@@ -265,7 +266,7 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_class": Filling(
         "oid relname relnamespace relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts "
         "relchecks relhasrules relhastriggers relispopulated relreplident "
-        "relacl",
+        "relacl reloptions",
         _classes,
     ),
     "pg_catalog.pg_attribute": Filling(

@@ -76,6 +76,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_columns
 from mynode.sql.syntax.ast.windows import FrameMode
+from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
@@ -128,7 +129,9 @@ class Builder:
                 return self._insert(node)
             case plan.Update():
                 target, source, returning = self._target(node), self._changed(node), self._returning(node)
-                return _looking_back(node, changes.update(target, source, returning, moves=node.moves))
+                return _looking_back(
+                    node, changes.update(target, source, returning, moves=node.moves, in_merge=self._in_merge)
+                )
             case plan.Delete():
                 rows, foreign_keys = self.tables[node.table.key], self._foreign_keys(node.foreign_keys)
                 deleted = changes.delete(rows, foreign_keys, self._changed(node), self._returning(node))
@@ -339,6 +342,8 @@ class Builder:
                 return self._set_operation(node)
             case plan.Recursion():
                 return self._recursion(node)
+            case plan.Barrier():
+                return self.query(node.input)
             case plan.Shared():
                 self._keeps_rows = True
                 return shared(self.query(node.input), node.key, sorted(map(_id, outer_columns(node.input))))
@@ -461,6 +466,7 @@ class Builder:
             tuple((column.id, ordinals[column]) for column in sorted(used & ordinals.keys(), key=_id)),
             tuple(column.id for column in sorted(used - ordinals.keys(), key=_id)),
             repeatable=_is_repeatable(node.subquery, used),
+            has_equal_forms=any(has_equal_forms(column.type) for column in used),
         )
         source, subquery = self.query(node.input), self.query(node.subquery)
         return subqueries.with_subquery(source, subquery, asking, bindings, deferred=node.column.deferred)

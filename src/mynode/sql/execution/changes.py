@@ -7,12 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
@@ -80,11 +82,13 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
     return run
 
 
-def update(target: Target, source: Batches, returning: Returning | None, *, moves: bool) -> Execute:
+def update(
+    target: Target, source: Batches, returning: Returning | None, *, moves: bool, in_merge: bool = False
+) -> Execute:
     """Updates the rows of the source, which have the new values, then the key, then columns for RETURNING.
 
     With `moves`, rows can get other keys. All of these rows and their index entries are removed before any is inserted
-    at its new key. So `SET id = id + 1` works, which PostgreSQL rejects.
+    at its new key. So `SET id = id + 1` works, which PostgreSQL rejects. In a MERGE, that waits for its other clauses.
 
     The execution raises `UniqueViolationError` and the errors of `RowCheck` and `Consequences.settle`.
     """
@@ -114,17 +118,30 @@ def update(target: Target, source: Batches, returning: Returning | None, *, move
                     without_entry.append((late, row, key))
             if returning is not None:
                 returned += returning.of(batch, context)
-        for row in moved:
-            pause_if_due()
-            rows.insert(transaction, row)
-        for indexes, row, key in without_entry:
-            pause_if_due()
-            for index in indexes:
-                index.add(transaction, row, key)
+        if in_merge and context.unsettled is not None:
+            context.unsettled.insert(0, partial(_place, rows, transaction, moved, without_entry))
+        elif moved or without_entry:
+            _place(rows, transaction, moved, without_entry)
         yield from finish(consequences, returning, returned)
         return Completion(f"UPDATE {count}", count)
 
     return run
+
+
+def _place(
+    rows: TableRows,
+    transaction: Transaction,
+    moved: Sequence[Row],
+    without_entry: Sequence[tuple[Sequence[IndexEntries], Row, bytes]],
+) -> None:
+    """Insert the rows that have new keys, and the index entries that have new values."""
+    for row in moved:
+        pause_if_due()
+        rows.insert(transaction, row)
+    for indexes, row, key in without_entry:
+        pause_if_due()
+        for index in indexes:
+            index.add(transaction, row, key)
 
 
 def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, returning: Returning | None) -> Execute:

@@ -28,6 +28,7 @@ from mynode.relation.schema import ReferentialAction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.row_checks import RowCheck
 from mynode.sql.execution.violations import nothing_referred_to
+from mynode.values.compare import exact
 from mynode.values.restrictions import stored_as
 from mynode.values.types import Row
 
@@ -99,7 +100,7 @@ class Consequences:
                 self._unchecked.append((reference, key))
         for reference in self._foreign_keys.incoming.get(table_id, ()):
             before, after = reference.of_parent(old), reference.of_parent(new)
-            if before is not None and before != after:
+            if before is not None and (before != after or _differs_in_form(reference, old, new)):
                 new_key = tuple([new[ordinal] for ordinal in reference.parent_columns])
                 self._moved(reference, before, new_key)
 
@@ -253,3 +254,8 @@ class Consequences:
             if not reference.has_parent(self._transaction, values) and not self._deferred(reference, [values]):
                 raise nothing_referred_to(reference, values)
             known.add((reference, values))
+
+
+def _differs_in_form(reference: Reference, old: Row, new: Row) -> bool:
+    """Whether a key changes to an equal one, as from 1.0 to 1.00. ON UPDATE acts on that, as in PostgreSQL."""
+    return any(old[each] is not new[each] and exact(old[each]) != exact(new[each]) for each in reference.parent_columns)

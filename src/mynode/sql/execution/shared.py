@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import Batches, ExecutionContext
-from mynode.values.types import Row, Value
+from mynode.values.compare import exact
+from mynode.values.types import Row
 
 
 @dataclass(slots=True)
@@ -21,7 +22,7 @@ class _Run:
         rows: the rows returned so far.
     """
 
-    outer: list[Value]
+    outer: list[Hashable]
     batches: Iterator[list[Row]]
     rows: list[Row] = field(default_factory=list)
     held_bytes: int = 0
@@ -50,7 +51,7 @@ def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
     token = object() if key is None else (shared, key)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        values = [context.outer[column] for column in outer]
+        values = [exact(context.outer[column]) for column in outer]
         known: _Run | None = context.kept.get(token)
         if known is None or known.outer != values:
             if known is not None:

@@ -1,14 +1,14 @@
 """Sub-queries that run for each row of their query, or once if they do not depend on the row.
 
 The rows of a sub-query are digested, and the digest is combined with the outer row. For `x IN (SELECT a FROM u)`, the
-digest is the set of all values of `a`, and each row only looks up its `x`. Digests are reused for outer rows with equal
-values.
+digest is the set of all values of `a`, and each row only looks up its `x`. Digests are reused for outer rows with the
+same values.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from functools import reduce
 from typing import Any, Final, TypeAlias
 
@@ -21,6 +21,7 @@ from mynode.sql.execution.context import Batches, ExecutionContext, PerRow
 from mynode.sql.execution.runtime import Deferred, canonical
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import PlanColumn
+from mynode.values.compare import exact
 from mynode.values.types import Row, Value
 
 Conclude: TypeAlias = Callable[[Any, Row], Any]
@@ -181,12 +182,14 @@ class Bindings(Frozen):
     Attributes:
         from_row: the columns of the row for which it runs: their ids and their ordinals in the row.
         from_outside: the ids of columns of queries farther out.
-        repeatable: whether the result can be reused for rows with equal values.
+        repeatable: whether the result can be reused for rows with the same values.
+        has_equal_forms: whether values that are equal can still differ, like `1 month` and `30 days`.
     """
 
     from_row: tuple[tuple[int, int], ...]
     from_outside: tuple[int, ...]
     repeatable: bool
+    has_equal_forms: bool
 
 
 class _Digests:
@@ -195,13 +198,13 @@ class _Digests:
     __slots__ = ("_by_key", "_held_bytes")
 
     def __init__(self) -> None:
-        self._by_key: dict[Row, Any] = {}
+        self._by_key: dict[Hashable, Any] = {}
         self._held_bytes = 0
 
-    def get(self, key: Row) -> Any:
+    def get(self, key: Hashable) -> Any:
         return self._by_key.get(key, _MISSING)
 
-    def put(self, key: Row, digest: object, rows: Sequence[Row], context: ExecutionContext) -> None:
+    def put(self, key: Hashable, digest: object, rows: Sequence[Row], context: ExecutionContext) -> None:
         if len(self._by_key) >= KEPT_DIGESTS or self._held_bytes > KEPT_DIGESTS_BYTES:
             self._by_key.clear()
             context.memory.release(self._held_bytes)
@@ -227,7 +230,8 @@ def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: 
             for row in batch:
                 try:
                     operands = () if asking.operands is None else asking.operands([row], context)[0]
-                    key = _bind(row, bindings, context)
+                    key: Hashable = _bind(row, bindings, context)
+                    key = exact(key) if bindings.has_equal_forms else key
                     digest = digests.get(key)
                     if digest is _MISSING:
                         found = _found(subquery, asking.most, context)

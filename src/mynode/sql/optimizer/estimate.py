@@ -65,7 +65,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
             return min(estimated_rows(node.input), most)
-        case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Shared():
+        case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Shared() | plan.Barrier():
             return estimated_rows(node.input)
         case plan.Aggregation():
             return max(1, estimated_rows(node.input) * _RANGE) if node.keys else 1

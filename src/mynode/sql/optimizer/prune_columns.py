@@ -45,7 +45,14 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             return replace(node, input=_lightened(node.input, wanted | columns_of(expressions(node))))
         case plan.Sort() | plan.Filter(kept=True):
             return replace(node, input=_narrowed(node.input, wanted | columns_of(expressions(node))))
-        case plan.Filter() | plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared(key=None):
+        case (
+            plan.Filter()
+            | plan.Limit()
+            | plan.TiedLimit()
+            | plan.FirstOfEach()
+            | plan.Shared(key=None)
+            | plan.Barrier()
+        ):
             return replace(node, input=_pruned(node.input, wanted | columns_of(expressions(node))))
         case plan.Project():
             return _project(node, wanted)

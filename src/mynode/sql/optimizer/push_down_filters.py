@@ -14,24 +14,45 @@ An outer join limits which conditions may move. For `t LEFT JOIN u`:
     condition        on `t`                         on `u`
     in the ON        stays: all rows of `t` count   moves down to `u`
     in the WHERE     moves down to `t`              stays: it must see the NULLs of rows without a partner
+
+Two more limits:
+
+- Only leakproof conditions pass a `Barrier`: comparisons of stored columns, which cannot fail or have an effect.
+- DISTINCT, GROUP BY and PARTITION BY put 1.0 and 1.00 together. `n::text = '1.0'` tells them apart, and stays above.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 
 from mynode.sql import plan
+from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.plan.expressions import (
+    And,
+    Call,
     ColumnValue,
+    Constant,
     Expression,
+    InList,
+    IsDistinct,
+    IsNull,
+    IsTruth,
+    Not,
+    Or,
+    OuterValue,
+    ParameterValue,
     PlanColumn,
+    children,
     columns_in,
+    columns_of,
     conjunction,
     conjuncts,
     is_volatile,
     substitute,
 )
+from mynode.sql.plan.parts import nodes
+from mynode.values.compare import has_equal_forms
 
 
 def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
@@ -45,8 +66,11 @@ def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
 
 def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The rows of the node that pass the conditions, which are tested as far down as possible."""
-    moving = [part for part in conditions if not is_volatile(part)]
-    staying = [part for part in conditions if is_volatile(part)]
+    merges_equals = isinstance(node, plan.Distinct | plan.Aggregation | plan.Windowed)
+    moving: list[Expression] = []
+    staying: list[Expression] = []
+    for part in conditions:
+        (staying if is_volatile(part) or (merges_equals and _tells_equals_apart(part)) else moving).append(part)
     match node:
         case plan.Filter():
             return _filtered(node.input, (*conjuncts(node.condition), *conditions))
@@ -54,6 +78,11 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             return _filter_above(_filtered_join(node, (), moving), staying)
         case plan.Sort() | plan.Distinct():
             return _filter_above(replace(node, input=_filtered(node.input, moving)), staying)
+        case plan.Barrier():
+            stored = _stored_columns(node.input)
+            below = [part for part in moving if _is_leakproof(part, stored)]
+            inside = replace(node, input=_filtered(node.input, below)) if below else node
+            return _filter_above(inside, [part for part in conditions if part not in below])
         case plan.Apply():
             on_result = [part for part in moving if node.column in columns_in(part)]
             below = [part for part in moving if node.column not in columns_in(part)]
@@ -77,6 +106,46 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             same = {value.column: value for value in partition if isinstance(value, ColumnValue)}
             return _filtered_below(node, same, moving, staying)
     return _filter_above(node, conditions)
+
+
+def _compared(condition: Expression) -> Iterator[Expression]:
+    """The operands of the plain comparisons and NULL tests that the condition consists of."""
+    is_comparison = (
+        isinstance(condition, Call) and condition.function.is_operator and condition.function.name in COMPARISONS
+    )
+    if is_comparison or isinstance(condition, And | Or | Not | IsNull | IsTruth | IsDistinct | InList):
+        for part in children(condition):
+            yield from _compared(part)
+    else:
+        yield condition
+
+
+def _tells_equals_apart(condition: Expression) -> bool:
+    computed = (part for part in _compared(condition) if not isinstance(part, ColumnValue))
+    return any(has_equal_forms(column.type) for column in columns_of(computed))
+
+
+def _is_leakproof(condition: Expression, stored: Set[PlanColumn]) -> bool:
+    return all(
+        part.column in stored
+        if isinstance(part, ColumnValue)
+        else isinstance(part, Constant | ParameterValue | OuterValue)
+        for part in _compared(condition)
+    )
+
+
+def _stored_columns(query: plan.QueryNode) -> set[PlanColumn]:
+    """The columns that hold a table's values unchanged. A computed one could fail for a row that the query rejects."""
+    stored: set[PlanColumn] = set()
+    for node in reversed(list(nodes(query))):
+        if isinstance(node, plan.Scan):
+            stored.update(node.columns)
+        elif isinstance(node, plan.Project):
+            pairs = zip(node.columns, node.values, strict=True)
+            stored.update(
+                column for column, value in pairs if isinstance(value, ColumnValue) and value.column in stored
+            )
+    return stored
 
 
 def _renamed(

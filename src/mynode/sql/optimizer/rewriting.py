@@ -100,7 +100,7 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
         case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
-        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.FirstOfEach():
+        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach():
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
     assert_never(node)
@@ -139,6 +139,6 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, question=replace(question, operands=tuple(map(change, question.operands))))
         case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply():
             return node
-        case plan.Windowed() | plan.SetOperation() | plan.Recursion() | plan.Shared():
+        case plan.Windowed() | plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier():
             return node
     assert_never(node)

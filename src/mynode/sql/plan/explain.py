@@ -301,6 +301,8 @@ def _described(node: plan.QueryNode, measures: Measures | None) -> _Shown:
             return _Shown(node.operator.value, inputs=tuple(_shown(side, measures) for side in _sides(node)))
         case plan.Recursion():
             return _Shown("Recursive Union", inputs=(_shown(node.left, measures), _shown(node.right, measures)))
+        case plan.Barrier():
+            return _Shown("Subquery Scan", inputs=(_shown(node.input, measures),))
         case plan.Shared():
             return _Shown("Materialize", inputs=(_shown(node.input, measures),))
         case plan.Distinct():

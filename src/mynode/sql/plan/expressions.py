@@ -18,6 +18,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.windows import WindowFunction
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
+from mynode.values.compare import exact
 from mynode.values.types import BOOLEAN, SqlType, Value
 
 
@@ -40,10 +41,19 @@ class PlanColumn:
 
 
 class Constant(Frozen):
-    """A value that is known when the statement is planned."""
+    """A value that is known when the statement is planned. `1 month` and `30 days` are different constants."""
 
     value: Value
     type: SqlType
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Constant) and self.type == other.type and exact(self.value) == exact(other.value)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(exact(self.value))
 
 
 class ColumnValue(Frozen):

@@ -30,7 +30,7 @@ def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
             return node.input, node.subquery
         case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
             return (node.input,)
-        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.FirstOfEach():
+        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach():
             return (node.input,)
     assert_never(node)
 
@@ -75,7 +75,7 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield from operands
         case plan.CatalogRows() | plan.Apply() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
             return
-        case plan.Recursion() | plan.Shared():
+        case plan.Recursion() | plan.Shared() | plan.Barrier():
             return
 
 
@@ -158,7 +158,7 @@ def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
             return (*node.columns, node.last)
         case plan.Join() | plan.LookupJoin() | plan.Filter() | plan.Sort() | plan.Distinct():
             return ()
-        case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared():
+        case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared() | plan.Barrier():
             return ()
     return node.columns
 

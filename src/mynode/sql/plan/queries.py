@@ -271,6 +271,14 @@ class Shared(_SameColumns):
     key: int | None
 
 
+class Barrier(_SameColumns):
+    """The rows of its input. The optimizer moves no expression below it that could fail or have an effect.
+
+    So nothing above it sees a row that the input rejects: it protects a `security_barrier` view, and keeps the
+    conditions of a MERGE in their order.
+    """
+
+
 class FirstOfEach(_SameColumns):
     """DISTINCT ON: the first row of each group with the same keys. Two NULLs count as equal here."""
 
@@ -461,6 +469,7 @@ QueryNode: TypeAlias = (
     | Windowed
     | Distinct
     | Shared
+    | Barrier
     | FirstOfEach
     | Join
     | LookupJoin

@@ -313,9 +313,7 @@ class ChangePlanner:
             scope = side_by_side(scope, others, named.position)
             node = plan.Join(plan.JoinKind.INNER, scan, rows.node, None)
         if where is not None:
-            binder = self._queries.binder(scope, "WHERE")
-            condition = binder.condition(where, "WHERE")
-            node = plan.Filter(with_subqueries(node, binder.take_pending()), condition)
+            node = self._queries.filtered(node, scope, where)
         return _ChangedRows(node, scan, scope, others)
 
     # --- RETURNING ----------------------------------------------------------------------------------------------------

@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
 )
 from mynode.relation import schema as relation
-from mynode.relation.names import name_of, qualified, schema_of
+from mynode.relation.names import qualified, schema_of
 from mynode.relation.roles import SELECT
 from mynode.relation.schema import ViewUse
 from mynode.sql import plan
@@ -73,7 +73,8 @@ class FromPlanner:
     """Plans the tables, queries and functions in FROM.
 
     Args:
-        find_query: the plan for the name of a common table (WITH) or a view; None for other names.
+        find_query: the plan for the name of a common table (WITH) or a view, and whether it is a view; None for
+            other names.
         plan_query: plans a query in FROM.
         plan_lateral: the same for a LATERAL query, which can use the columns of the binder.
         binder_of: makes the binder for a join's condition, or for the arguments of a function.
@@ -95,7 +96,7 @@ class FromPlanner:
         self,
         tables: TableNames,
         ids: ColumnIds,
-        find_query: Callable[[ast.TableName], plan.QueryNode | None],
+        find_query: Callable[[ast.TableName], tuple[plan.QueryNode, bool] | None],
         plan_query: Callable[[ast.Query], plan.QueryNode],
         plan_lateral: Callable[[ast.Query, Binder], plan.QueryNode],
         binder_of: Callable[[Scope, str], Binder],
@@ -219,9 +220,7 @@ class FromPlanner:
         name = reference.alias or reference.table.name
         query = None if reference.table.schema in VIRTUAL_SCHEMAS else self._find_query(reference.table)
         if query is not None:
-            view = self._tables.key(reference.table)
-            full_name = None if reference.alias else qualified(schema_of(view), name_of(view))
-            return _called(query, name, reference, full_name)
+            return self._query(*query, name, reference)
         rows = system_table(reference.table, self._tables, self._ids)
         if rows is not None:
             columns = called(rows.columns, name, reference.columns)
@@ -246,8 +245,21 @@ class FromPlanner:
         full_name = qualified(table.schema, table.name) if reference.alias is None else None
         if bound is not None and full_name is not None and reference.table.schema is not None:
             full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
-        row = () if bound is None else _current_row(scan, columns, reference)
+        row = () if bound is None else _current_row(scan.table_columns, columns, reference)
         return Rows(scan, Scope((Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, row=row),)))
+
+    def _query(self, query: plan.QueryNode, is_view: bool, name: str, reference: ast.NamedTable) -> Rows:
+        """A view or a common table. Another view knows its columns as they were when that view was created."""
+        key = self._tables.key(reference.table)
+        bound = self._tables.bound(reference.table) if is_view else None
+        schema = reference.table.schema or schema_of(key)
+        full_name = None if reference.alias else qualified(schema, reference.table.name)
+        if bound is None:
+            return _called(query, name, reference, full_name)
+        known = [replace(query.columns[ordinal], name=written) for written, ordinal in bound.columns]
+        columns = called(known, name, reference.columns)
+        row = _current_row(query.columns, columns, reference)
+        return Rows(query, Scope((Source(name, columns, qualified=full_name, row=row),)))
 
     def _sequence(self, sequence: relation.Sequence, name: str, reference: ast.NamedTable) -> Rows:
         """The only row of a sequence: its last number, and whether that number was used."""
@@ -347,11 +359,13 @@ class FromPlanner:
         return Rows(node, replace(scope, visible=visible))
 
 
-def _current_row(scan: plan.Scan, known: Sequence[PlanColumn], reference: ast.NamedTable) -> tuple[PlanColumn, ...]:
+def _current_row(
+    columns: Sequence[PlanColumn], known: Sequence[PlanColumn], reference: ast.NamedTable
+) -> tuple[PlanColumn, ...]:
     """The columns of a table in a view, with their current names unless the view gives them others."""
     given = {identifier.name for identifier in reference.columns}
     aliased = {column: column for column in known if column.name in given}
-    return tuple(aliased.get(column, column) for column in scan.table_columns)
+    return tuple(aliased.get(column, column) for column in columns)
 
 
 def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:

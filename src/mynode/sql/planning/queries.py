@@ -193,20 +193,16 @@ class QueryPlanner:
 
     # --- views --------------------------------------------------------------------------------------------------------
 
-    def _named_query(self, name: ast.TableName) -> plan.QueryNode | None:
-        """The plan of the common table or the view with this name, if there is one."""
+    def _named_query(self, name: ast.TableName) -> tuple[plan.QueryNode, bool] | None:
+        """The plan of the common table or the view with this name, if there is one, and whether it is a view."""
         common_table = self._common_table(name)
         if common_table is not None:
-            return common_table
+            return common_table, False
         view = self._tables.view(name)
         if view is None:
             return None
         self._tables.need(SELECT, view)
-        node, bound = self.view(view, name), self._tables.bound(name)
-        if bound is None or len(bound.columns) == len(node.columns):
-            return node
-        columns = node.columns[: len(bound.columns)]
-        return plan.Project(node, tuple(map(ColumnValue, columns)), columns)
+        return self.view(view, name), True
 
     def view(self, view: View, name: ast.TableName) -> plan.QueryNode:
         """The plan of a view's query. `name` is where it is used."""
@@ -223,7 +219,7 @@ class QueryPlanner:
             replace(column, name=known.name, source=view.name)
             for column, known in zip(node.columns, view.columns, strict=True)
         )
-        return plan.Project(node, tuple(map(ColumnValue, columns)), columns)
+        return plan.Project(plan.Barrier(node) if view.is_barrier else node, tuple(map(ColumnValue, columns)), columns)
 
     def _count_use(self, name: ast.TableName) -> None:
         if next(self._uses) > MAX_WITH_USES:
@@ -239,9 +235,7 @@ class QueryPlanner:
         locked = locked_keys(query, scope, self._tables) if query.gives_keys else ()
         node = free_rows(node, locked)
         if select.where is not None:
-            binder = self.binder(scope, "WHERE")
-            condition = binder.condition(select.where, "WHERE")
-            node = plan.Filter(with_subqueries(node, binder.take_pending()), condition)
+            node = self.filtered(node, scope, select.where)
         scope = scope.with_nulls() if select.grouping_sets else scope
         # All other clauses are bound before the aggregation is planned, because each of them can contain aggregates.
         binder = self.binder(scope, None)
@@ -286,6 +280,18 @@ class QueryPlanner:
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
         return self._selected(*self._windowed(node, chosen, query), select, query)
+
+    def filtered(self, node: plan.QueryNode, scope: Scope, where: ast.Expression) -> plan.QueryNode:
+        """The rows that pass a WHERE."""
+        for ordinal, part in enumerate(
+            where.operands if isinstance(where, ast.Logical) and where.in_order else [where]
+        ):
+            binder = self.binder(scope, "WHERE")
+            condition = binder.condition(part, "WHERE")
+            node = plan.Filter(
+                with_subqueries(plan.Barrier(node) if ordinal else node, binder.take_pending()), condition
+            )
+        return node
 
     def _windowed(self, node: plan.QueryNode, chosen: Selection, query: ast.Query) -> tuple[plan.QueryNode, Selection]:
         """The node with columns for the window functions, and the expressions with these columns."""

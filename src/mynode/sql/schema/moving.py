@@ -19,8 +19,8 @@ from mynode.sql.schema.renaming import without_table
 from mynode.sql.syntax import ast
 
 
-def move_table(table: Table, action: ast.RenameTable | ast.SetSchema, tables: TableNames) -> plan.Move:
-    """The plan of an ALTER TABLE that renames a table, or puts it into another schema.
+def move_table(table: Table | View, action: ast.RenameTable | ast.SetSchema, tables: TableNames) -> plan.Move:
+    """The plan of a statement that renames a table or view, or puts it into another schema.
 
     Raises `DuplicateTableError` if a name is taken there, or `InvalidSchemaNameError`.
     """
@@ -41,7 +41,11 @@ def move_table(table: Table, action: ast.RenameTable | ast.SetSchema, tables: Ta
         for sequence in tables.catalog.sequences.values()
         if sequence.belongs_to and sequence.belongs_to[0] == table.key
     ]
-    for name in (table.name, *_indexes(table), *(sequence.name for sequence in own)):
+    for name in (
+        table.name,
+        *(_indexes(table) if isinstance(table, Table) else ()),
+        *(sequence.name for sequence in own),
+    ):
         if tables.is_taken(schema, name):
             raise DuplicateTableError(f'relation "{name}" already exists in schema "{schema}"')
     keys = {sequence.key: relation_key(schema, sequence.name) for sequence in own}

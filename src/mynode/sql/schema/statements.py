@@ -23,6 +23,7 @@ from mynode.sql.plan.result import Notice
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_changes import check_repeatable, with_changes
+from mynode.sql.schema.alter_relation import alter_relation, as_alter_relation
 from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.comments import plan_comment
 from mynode.sql.schema.foreign_keys import foreign_keys
@@ -97,6 +98,10 @@ class Planner:
                 return self._create_table_as(statement)
             case ast.AlterTable(name, _, [ast.RenameTable() | ast.SetSchema() as move]) if self._tables.sequence(name):
                 return alter_sequence(ast.AlterSequence(name, False, move, statement.position), self._tables)
+            case ast.AlterTable() if same := as_alter_relation(statement, self._tables):
+                return replace(alter_relation(same, self._tables), tag="ALTER TABLE")
+            case ast.AlterRelation():
+                return alter_relation(statement, self._tables)
             case ast.AlterTable():
                 return plan_alter_table(statement, self._tables, self._ids)
             case ast.Truncate():

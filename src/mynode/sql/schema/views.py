@@ -50,15 +50,16 @@ from mynode.sql.syntax.parser import parse_stored_query
 from mynode.sql.syntax.references import named_tables
 from mynode.values.types import has_rows
 
-_STAR: Final = re.compile(r'(?:(?:"(?:[^"]|"")*"|\w+)\s*\.\s*)?\*')
+_STAR: Final = re.compile(r'(?:(?:"(?:[^"]|"")*"|\w+)\s*\.\s*)*\*')
 
 
 def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -> plan.CreateView:
     """The plan of a CREATE VIEW. Raises `SqlError`."""
     schema = tables.schema_for(statement.view)
     name, position = statement.view.name, statement.view.position
-    replaced = tables.view(statement.view) if statement.or_replace else None
-    if replaced is None and statement.or_replace and tables.look_up(statement.view) is not None:
+    in_schema = replace(statement.view, schema=schema)
+    replaced = tables.view(in_schema) if statement.or_replace else None
+    if replaced is None and statement.or_replace and tables.look_up(in_schema) is not None:
         raise WrongObjectTypeError(f'"{name}" is not a view', position=position)
     if replaced is None and tables.is_taken(schema, name):
         raise DuplicateTableError(f'relation "{name}" already exists', position=position)
@@ -84,12 +85,21 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
     view = View(
         name, columns, _for_storing(_written_out(statement.text, planner.stars), tables.catalog), uses, schema=schema
     )
+    view = with_options(view, statement.options)
     if replaced is not None:
         tables.need(OWNERSHIP, replaced)
         if view.key in tables.used_views and view.key in _reached(view, tables.catalog):
             raise InvalidTableDefinitionError(f'view "{name}" would depend on itself', position=position)
         _check_replacement(replaced.columns, columns, position)
     return plan.CreateView(view, replaced)
+
+
+def with_options(view: View, options: ast.ViewOptions) -> View:
+    """The view with these options set or reset."""
+    given = dict(options)
+    kept = [option for option in view.options if option.partition("=")[0] not in given]
+    new = [f"{name}={str(value).lower()}" for name, value in options if value is not None]
+    return replace(view, options=(*kept, *new))
 
 
 def _for_storing(text: str, catalog: Catalog) -> str:

@@ -454,8 +454,12 @@ class DropIndex(Located):
     position: int
 
 
+ViewOptions: TypeAlias = tuple[tuple[str, bool | None], ...]
+"""The names and values of options. The value is None in RESET."""
+
+
 class CreateView(Located):
-    """`CREATE [OR REPLACE] VIEW view [(columns)] AS query`. The query has no parameters.
+    """`CREATE [OR REPLACE] VIEW view [(columns)] [WITH (options)] AS query`. The query has no parameters.
 
     Attributes:
         text: the text of the query, for `mynode.sql.syntax.parser.parse_stored_query`.
@@ -466,6 +470,24 @@ class CreateView(Located):
     columns: tuple[Identifier, ...]
     query: Query
     text: str
+    position: int
+    options: ViewOptions = ()
+
+
+class SetViewOptions(Located):
+    """`{SET | RESET} (options)` in ALTER VIEW."""
+
+    options: ViewOptions
+    position: int
+
+
+class AlterRelation(Located):
+    """`ALTER {VIEW | INDEX} [IF EXISTS] name action`. `kind` is `view` or `index`; None is an action without effect."""
+
+    kind: str
+    name: TableName
+    if_exists: bool
+    action: RenameTable | RenameColumn | SetSchema | SetViewOptions | None
     position: int
 
 
@@ -524,6 +546,7 @@ SchemaChange: TypeAlias = (
     | CreateIndex
     | DropIndex
     | CreateView
+    | AlterRelation
     | DropView
     | CommentOn
     | CreateSchema

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
@@ -37,6 +38,7 @@ from mynode.sql.syntax.parser.tables import (
     parse_table_constraint,
 )
 from mynode.sql.syntax.parser.types import parse_alter_type
+from mynode.sql.syntax.parser.views import parse_view_options
 
 _LATER_ACTIONS: Final = (
     "cluster",
@@ -90,18 +92,40 @@ def parse_alter(
     return ast.AlterTable(table, if_exists, tuple(alterations), position)
 
 
-def _parse_alter_other(cursor: Cursor, position: int) -> ast.ChangeOwner | ast.AlterDefaults | ast.Maintain:
-    """`kind name OWNER TO role`, or `DATABASE name {SET | RESET} ...`, after ALTER."""
+def _parse_alter_other(
+    cursor: Cursor, position: int
+) -> ast.ChangeOwner | ast.AlterDefaults | ast.Maintain | ast.AlterRelation:
+    """`kind name OWNER TO role`, `DATABASE name {SET | RESET} ...` or `{VIEW | INDEX} name action`, after ALTER."""
     kind = cursor.advance().value.upper()
-    cursor.accept_words("IF", "EXISTS")
+    if_exists = cursor.accept_words("IF", "EXISTS")
     name = parse_table(cursor)
+    if kind != "DATABASE" and cursor.symbol in ("RENAME", "SET", "RESET"):
+        return ast.AlterRelation(kind.lower(), name, if_exists, _parse_relation_action(cursor, kind), position)
     if kind == "DATABASE" and cursor.symbol in ("SET", "RESET") and name.schema is None:
         return parse_defaults(cursor, kind, None, ast.Identifier(name.name, name.position), position)
     if cursor.token.value == "attach":
         raise cursor.unsupported(*REFUSED["PARTITION"])
     if not at_owner(cursor):
-        raise cursor.unsupported(f"ALTER {kind}, except for OWNER TO, is")
+        raise cursor.unsupported(f"this form of ALTER {kind} is")
     return parse_owner(cursor, kind, name, position)
+
+
+def _parse_relation_action(
+    cursor: Cursor, kind: str
+) -> ast.RenameTable | ast.RenameColumn | ast.SetSchema | ast.SetViewOptions | None:
+    """`RENAME TO name` or `{SET | RESET} (...)`; for a view also `RENAME [COLUMN] ...` or `SET SCHEMA schema`."""
+    if cursor.symbol == "RENAME":
+        action = _parse_rename(cursor)
+        if isinstance(action, ast.RenameConstraint) or (kind == "INDEX" and isinstance(action, ast.RenameColumn)):
+            raise SqlSyntaxError(f"ALTER {kind} cannot rename this", position=action.position, hint="Use RENAME TO.")
+        return action
+    if kind == "VIEW" and cursor.symbol == "SET" and cursor.following.value == "schema":
+        return _parse_set_schema(cursor)
+    word = cursor.advance()
+    if kind == "VIEW":
+        return ast.SetViewOptions(parse_view_options(cursor, with_values=word.symbol == "SET"), word.position)
+    skip_storage_parameters(cursor)
+    return None
 
 
 _OWNED: Final = frozenset({"DATABASE", "INDEX", "VIEW"})

@@ -8,14 +8,14 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.databases import parse_create_database, parse_drop_database
 from mynode.sql.syntax.parser.indexes import parse_create_index
-from mynode.sql.syntax.parser.names import parse_cascade, parse_columns, parse_table, parse_tables, skip_only
-from mynode.sql.syntax.parser.queries import parse_query
+from mynode.sql.syntax.parser.names import parse_cascade, parse_tables, skip_only
 from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.roles import ROLE_WORDS, parse_create_role, parse_drop_role, parse_owned
 from mynode.sql.syntax.parser.schemas import parse_create_schema, parse_drop_schema
 from mynode.sql.syntax.parser.sequences import parse_create_sequence, parse_drop_sequence
 from mynode.sql.syntax.parser.tables import in_temporary_schema, parse_create_table
 from mynode.sql.syntax.parser.types import parse_create_domain, parse_create_type, parse_drop_type
+from mynode.sql.syntax.parser.views import parse_create_view
 
 # --- CREATE ---------------------------------------------------------------------------------------------------------
 
@@ -41,7 +41,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.accept("TABLE"):
         return parse_create_table(cursor, position)
     if cursor.accept("VIEW"):
-        return _parse_create_view(cursor, or_replace=False, position=position)
+        return parse_create_view(cursor, or_replace=False, position=position)
     if cursor.accept("INDEX"):
         return parse_create_index(cursor, unique=False, position=position)
     if cursor.accept("UNIQUE"):
@@ -51,7 +51,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
         is_temporary = cursor.token.value in ("temp", "temporary") and cursor.advance()
         refuse(cursor, "CREATE")
         cursor.expect("VIEW")
-        view = _parse_create_view(cursor, or_replace=True, position=position)
+        view = parse_create_view(cursor, or_replace=True, position=position)
         return replace(view, view=in_temporary_schema(view.view)) if is_temporary else view
     raise cursor.error()
 
@@ -66,28 +66,12 @@ def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange:
     if cursor.accept("TABLE"):
         return parse_create_table(cursor, position, is_temporary=True)
     if cursor.accept("VIEW"):
-        view = _parse_create_view(cursor, or_replace=False, position=position)
+        view = parse_create_view(cursor, or_replace=False, position=position)
         return replace(view, view=in_temporary_schema(view.view))
     if cursor.token.value == "sequence":
         sequence = parse_create_sequence(cursor, position)
         return replace(sequence, sequence=in_temporary_schema(sequence.sequence))
     raise cursor.error("SEQUENCE")
-
-
-def _parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast.CreateView:
-    """`view [(columns)] AS query` after CREATE VIEW."""
-    view = parse_table(cursor)
-    columns = parse_columns(cursor) if cursor.symbol == "(" else ()
-    if cursor.symbol == "WITH":
-        raise cursor.unsupported("view options are")
-    cursor.expect("AS")
-    start = cursor.token.position
-    with cursor.without_parameters():
-        query = parse_query(cursor)
-    text = cursor.text_since(start)
-    if cursor.symbol == "WITH":
-        raise cursor.unsupported("WITH CHECK OPTION is")
-    return ast.CreateView(view, or_replace, columns, query, text, position)
 
 
 # --- DROP and TRUNCATE ----------------------------------------------------------------------------------------------

@@ -12,6 +12,9 @@ means
         WHERE t.id = s.id AND (s.pieces = 0) IS NOT TRUE
     INSERT INTO stock (id, pieces) SELECT s.id, s.pieces FROM delivery AS s
         WHERE NOT EXISTS (SELECT FROM stock AS t WHERE t.id = s.id)
+
+Each AND here keeps its order, so a condition is computed only for the rows that reach its WHEN. However the clauses are
+written, rows are deleted first and inserted last, so that a unique value that one clause frees is free for the others.
 """
 
 from __future__ import annotations
@@ -45,7 +48,8 @@ def parse_merge(cursor: Cursor, common_tables: tuple[ast.CommonTable, ...] = ())
     merging.parse_when(cursor)
     while cursor.symbol == "WHEN":
         merging.parse_when(cursor)
-    return ast.Merge(table, tuple(merging.changes) or (merging.nothing(),), position, common_tables)
+    changes = sorted(merging.changes, key=lambda change: (ast.Delete, ast.Update, ast.Insert).index(type(change)))
+    return ast.Merge(table, tuple(changes) or (merging.nothing(),), position, common_tables)
 
 
 class _Merging:
@@ -158,7 +162,7 @@ def _without_defaults(
 def _all(conditions: Sequence[ast.Expression], position: int) -> ast.Expression:
     if len(conditions) == 1:
         return conditions[0]
-    return ast.Logical(ast.LogicalOperator.AND, tuple(conditions), position)
+    return ast.Logical(ast.LogicalOperator.AND, tuple(conditions), position, in_order=True)
 
 
 def _query(select: ast.Select) -> ast.Query:

@@ -36,7 +36,7 @@ REFUSED: Final = {
     "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
     "CREATE STATISTICS": ("statistics are", "The planner estimates row counts automatically."),
     "CREATE TABLESPACE": ("tablespaces are", "Each node keeps all its data in one directory."),
-    "CREATE POLICY": ("policies are", "Use a view with a condition."),
+    "CREATE POLICY": ("policies are", "Use a view WITH (security_barrier)."),
     "INHERITS": (
         "table inheritance is",
         "Give each table all its columns, or use foreign keys.",

@@ -1,0 +1,58 @@
+"""CREATE VIEW, and the options of views."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mynode.base.sql_errors import InvalidParameterValueError, SqlError
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser.cursor import Cursor
+from mynode.sql.syntax.parser.names import parse_columns, parse_table
+from mynode.sql.syntax.parser.queries import parse_query
+from mynode.values.text import parse_text
+from mynode.values.types import BOOLEAN
+
+_OPTIONS: Final = ("security_barrier", "security_invoker")
+
+
+def parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast.CreateView:
+    """`view [(columns)] [WITH (options)] AS query` after CREATE VIEW."""
+    view = parse_table(cursor)
+    columns = parse_columns(cursor) if cursor.symbol == "(" else ()
+    options = parse_view_options(cursor, with_values=True) if cursor.accept("WITH") else ()
+    cursor.expect("AS")
+    start = cursor.token.position
+    with cursor.without_parameters():
+        query = parse_query(cursor)
+    text = cursor.text_since(start)
+    if cursor.symbol == "WITH":
+        raise cursor.unsupported("WITH CHECK OPTION is")
+    return ast.CreateView(view, or_replace, columns, query, text, position, options)
+
+
+def parse_view_options(cursor: Cursor, *, with_values: bool) -> ast.ViewOptions:
+    """`(name [= value], ...)`. Raises `InvalidParameterValueError`."""
+    options: dict[str, bool | None] = {}
+    cursor.expect("(")
+    while not options or cursor.accept(","):
+        if cursor.token.value == "check_option":
+            raise cursor.unsupported("WITH CHECK OPTION is")
+        name = cursor.word("an option")
+        if name.value not in _OPTIONS:
+            raise InvalidParameterValueError(f'unrecognized parameter "{name.value}"', position=name.position)
+        if name.value in options:
+            raise InvalidParameterValueError(
+                f'parameter "{name.value}" specified more than once', position=name.position
+            )
+        options[name.value] = (not cursor.accept("=") or _parse_truth(cursor, name.value)) if with_values else None
+    cursor.expect(")")
+    return tuple(options.items())
+
+
+def _parse_truth(cursor: Cursor, option: str) -> bool:
+    token = cursor.advance()
+    try:
+        return parse_text(token.value, BOOLEAN) is True
+    except SqlError:
+        message = f'invalid value for boolean option "{option}": {token.value}'
+        raise InvalidParameterValueError(message, position=token.position) from None
