@@ -161,6 +161,7 @@ class Turns:
         else:
             await self._wait(seat)
         if seat.must_fail:
+            seat.must_fail = False  # It pauses again while it frees its memory.
             raise self.used_up()
         for _ in range(LOOKS):
             await trio.lowlevel.checkpoint()

@@ -195,7 +195,7 @@ def empty(held: list[T] | set[T] | dict[T, Value]) -> None:
     """Remove all items, with pauses, since freeing a million rows at once takes a tenth of a second.
 
     Raises nothing, so that it can be used in any `finally`. If the statement is ended during a pause, the next call of
-    `pause_if_due`, or the next step, raises the reason.
+    `pause_if_due` raises the reason.
     """
     while len(held) > _FREED_AT_ONCE:
         if isinstance(held, list):
@@ -271,7 +271,8 @@ class _Worker(greenlet):
             if self.loans:
                 self._give_back()
             try:
-                self._raise_end()
+                if self.end is not None:
+                    self._end_at_effect()
                 answer = switch(effect)
             except BaseException as error:
                 effect = steps.throw(error)
@@ -281,6 +282,16 @@ class _Worker(greenlet):
     def _give_back(self) -> None:
         for loan in self.loans.values():
             loan.give_back()
+
+    def _end_at_effect(self) -> None:
+        """Raise what was thrown during a clean-up, unless it is an error for the client.
+
+        The effect may be the statement's last reply, and nothing would catch a second error there. The driver, which
+        knows what the effect is, ends the statement again if that is still needed.
+        """
+        if isinstance(self.end, MyNodeError):
+            self.end = None
+        self._raise_end()
 
     def _raise_end(self) -> None:
         if self.end is not None:

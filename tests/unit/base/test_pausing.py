@@ -14,6 +14,7 @@ from time import perf_counter
 import pytest
 
 from mynode.base import pausing
+from mynode.base.errors import QueryMemoryError
 from mynode.base.pausing import TURN_S, Pause, counted_turns, empty, paced, pause_if_due, with_pauses
 
 Steps = Generator[object, object, object]
@@ -212,6 +213,24 @@ def test_what_ends_a_statement_while_it_cleans_up_is_raised_later(goes_on: str) 
     with pytest.raises(Stop):
         next(driven)
     assert cleaned == [0]
+
+
+@each_call
+def test_a_statement_that_is_ended_while_it_fails_still_sends_its_error() -> None:
+    def failing() -> Steps:
+        try:
+            try:
+                pause_if_due()
+            finally:
+                empty(list(range(5_000)))
+        except QueryMemoryError as error:
+            yield error.sqlstate
+
+    driven = paced(failing())
+    assert next(driven) == Pause()
+    assert driven.throw(QueryMemoryError("first")) == Pause()
+    assert driven.throw(QueryMemoryError("second")) == "53200"
+    driven.close()
 
 
 @each_call
