@@ -72,6 +72,7 @@ async def test_reflection_describes_every_service_and_health_says_serving(port: 
             "ListMembers": ["mynode.v1.ListMembersRequest", "mynode.v1.MembersResponse"],
             "AddMember": ["mynode.v1.AddMemberRequest", "mynode.v1.MembersResponse"],
             "PromoteMember": ["mynode.v1.PromoteMemberRequest", "mynode.v1.MembersResponse"],
+            "MoveMember": ["mynode.v1.MoveMemberRequest", "mynode.v1.MembersResponse"],
             "RemoveMember": ["mynode.v1.RemoveMemberRequest", "mynode.v1.MembersResponse"],
             "TransferLeadership": ["mynode.v1.TransferLeadershipRequest", "mynode.v1.TransferLeadershipResponse"],
             "Backup": ["mynode.v1.BackupRequest", "mynode.v1.BackupPart"],

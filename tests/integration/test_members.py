@@ -73,6 +73,18 @@ async def refused(cluster: InProcessCluster, kind: ChangeKind, node_id: NodeId, 
     return caught.value.message
 
 
+async def test_an_address_is_changed_only_if_no_setting_contradicts_it(autojump_clock: MockClock) -> None:
+    async with cluster_of(3) as cluster:
+        await add(cluster, 4)
+        assert "own settings name another" in await refused(cluster, ChangeKind.MOVE, 2, address="elsewhere:1")
+        assert "another member has this" in await refused(cluster, ChangeKind.MOVE, 4, address=cluster.address(2))
+        assert "not a member" in await refused(cluster, ChangeKind.MOVE, 5)
+        leader = cluster.nodes[await cluster.leader()]
+        await leader.change_members(MembershipChange(ChangeKind.MOVE, 4, "elsewhere:1"))
+        await trio.sleep(1)
+        assert {node.raft.membership.voters[4] for node in cluster.nodes.values()} == {"elsewhere:1"}
+
+
 async def test_from_one_node_to_seven_and_back_under_load(autojump_clock: MockClock) -> None:
     async with cluster_of(1) as cluster:
         for node_id in range(2, 8):

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from random import Random
 
 import trio
+from structlog.testing import capture_logs
 from trio.testing import MockClock
 
 from mynode.actors.mailbox import Inbox
@@ -79,3 +80,23 @@ async def test_a_message_is_not_kept_for_a_peer_that_is_away(autojump_clock: Moc
         inbox.post((Heartbeat(1, 2, 4),))
         await trio.sleep(1)
         assert ways.arrived == [Heartbeat(1, 2, 4)]
+
+
+async def test_an_unreachable_peer_is_logged_once_with_the_addresses(autojump_clock: MockClock) -> None:
+    class Nowhere:
+        def connect(self, peer: int, address: Address, incarnation: str) -> None:
+            raise ConnectionFailedError(f"{address} does not answer")
+
+    actor = PeerLinkActor(
+        2,
+        Address("a", 1),
+        inbox=Inbox(8),
+        raft=Inbox(99),
+        transport=Nowhere(),
+        random=Random(1),
+        displaced=trio.Event(),
+    )
+    actor.addresses += (Address("b", 1),)
+    with capture_logs() as logs, trio.move_on_after(20):
+        await actor.run()
+    assert [(line["event"], line["tried"]) for line in logs] == [("peer unreachable", "a:1, b:1")]

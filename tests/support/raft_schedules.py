@@ -357,7 +357,10 @@ class RandomSchedule:
             ChangeKind.PROMOTE: list(members.learners),
             ChangeKind.REMOVE: [node_id] if self.random.random() < 0.3 else [],
         }
-        kind = self.random.choice([each for each in sensible if sensible[each]] or list(ChangeKind))
+        kind = self.random.choice(
+            [each for each in sensible if sensible[each]]
+            or [ChangeKind.ADD_LEARNER, ChangeKind.PROMOTE, ChangeKind.REMOVE]
+        )
         of = sensible[kind] if self.random.random() < 0.8 else []
         self._proposed += 1
         change = MembershipChange(kind, self.random.choice(of or list(self.cluster.nodes)), "")

@@ -1,4 +1,15 @@
-"""The links to other nodes, opened and closed as members join and leave."""
+"""The links to other nodes, opened and closed as members join and leave.
+
+A member's address is the one in the cluster's configuration, in the log. But the log can only change while a majority
+reaches each other, and a node that is behind has an old configuration. So two other addresses help nodes to meet:
+
+| address                          | is used                                      | enters the log                 |
+|----------------------------------|----------------------------------------------|--------------------------------|
+| in this node's setting `members` | unless the member announces the log's        | if the member announces it too |
+| announced by the member          | for the link, if the usual address fails     | by `mynode members move`       |
+
+The setting comes before the log so that a copy of a cluster, started at other addresses, never contacts the original.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +40,6 @@ LINGER_S: Final = 10.0
 
 @dataclass(slots=True)
 class _Link:
-    address: Address
     actor: PeerLinkActor | None
     """None without a transport."""
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
@@ -44,7 +54,7 @@ class PeerLinks:
     address through `greet`.
 
     Args:
-        addresses: addresses from the node's settings, which take precedence over those in the log.
+        addresses: addresses from the node's settings, see above.
         transport: None for a node without peers.
         displaced: set when another node knows this node with another data directory.
 
@@ -70,6 +80,8 @@ class PeerLinks:
         self._random = random
         self._addresses = addresses
         self._displaced = displaced
+        self._membership = Membership()
+        self._announced: dict[NodeId, Address] = {}
         self._links: dict[NodeId, _Link] = {}
         self._nursery: trio.Nursery | None = None
         self.counts: list[SentMessages] = []
@@ -87,14 +99,25 @@ class PeerLinks:
 
     def address(self, node_id: NodeId, membership: Membership) -> Address | None:
         """A member's address, if it is known."""
-        known = self._addresses.get(node_id)
+        setting = self._addresses.get(node_id)
         try:
-            return known or Address.parse(membership.members[node_id])
+            recorded = Address.parse(membership.members[node_id])
         except (KeyError, ConfigError):
-            return None
+            return setting
+        return (
+            recorded if setting is None or setting.is_wildcard or self._announced.get(node_id) == recorded else setting
+        )
+
+    def agreed_address(self, node_id: NodeId) -> str:
+        """The address on which this node's settings and that node itself agree; empty if there is none."""
+        setting = self._addresses.get(node_id)
+        if setting is None or setting.is_wildcard:
+            return ""
+        return str(setting) if node_id == self._node_id or self._announced.get(node_id) == setting else ""
 
     def update(self, membership: Membership) -> None:
         """The members have changed: open links to new ones, and let the others expire."""
+        self._membership = membership
         for peer, link in self._links.items():
             if peer not in membership.members and link.scope.deadline == inf:
                 link.scope.deadline = trio.current_time() + LINGER_S
@@ -112,9 +135,12 @@ class PeerLinks:
         if link is not None and link.actor is not None:
             link.actor.peer_is_there()
         if link is not None and link.scope.deadline == inf:
+            self._announced[peer] = address
+            self.update(self._membership)
             return
         strangers = [each for each, link in self._links.items() if link.scope.deadline < inf]
         if peer in strangers or len(strangers) < MAX_PEERS:
+            self._announced[peer] = address
             self._open(peer, address).scope.deadline = trio.current_time() + LINGER_S
 
     def __contains__(self, peer: NodeId) -> bool:
@@ -132,13 +158,18 @@ class PeerLinks:
         return link.actor is None or link.actor.post(batch)
 
     def _open(self, peer: NodeId, address: Address) -> _Link:
+        """The link to a peer. One that uses this address, or the one that the peer has announced, is kept."""
+        announced = self._announced.get(peer, address)
+        addresses = (address,) if announced == address or announced.is_wildcard else (address, announced)
         link = self._links.get(peer)
-        if link is None or link.address != address:
+        if link is None or (link.actor is not None and link.actor.address not in addresses):
             if link is not None:
                 link.scope.cancel()
             link = self._links[peer] = self._make_link(peer, address)
             if self._nursery is not None:
                 self._nursery.start_soon(self._run_link, peer, link)
+        if link.actor is not None:
+            link.actor.addresses = addresses
         return link
 
     def _make_link(self, peer: NodeId, address: Address) -> _Link:
@@ -154,7 +185,7 @@ class PeerLinks:
                 random=self._random,
                 displaced=self._displaced,
             )
-        return _Link(address, actor)
+        return _Link(actor)
 
     async def _run_link(self, peer: NodeId, link: _Link) -> None:
         if link.actor is not None:
@@ -162,3 +193,4 @@ class PeerLinks:
                 await link.actor.run()
         if self._links.get(peer) is link:
             del self._links[peer]
+            self._announced.pop(peer, None)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import AsyncExitStack
+from math import inf
 from random import Random
 from typing import Final
 
@@ -20,6 +22,8 @@ log = structlog.get_logger(__name__)
 
 FIRST_RETRY_S: Final = 0.05
 LAST_RETRY_S: Final = 1.0
+REPORT_AFTER_S: Final = 3.0
+"""A peer that cannot be reached for this long is reported in the log, once. A restart takes less time."""
 
 
 class PeerLinkActor:
@@ -27,6 +31,10 @@ class PeerLinkActor:
 
     Two followers may exchange no messages for a long time, so a broken stream is often noticed only by the next
     message, for example a vote for a node that has returned. That message is sent again at once, over a new stream.
+
+    Attributes:
+        addresses: where the peer may be; they are tried in this order.
+        address: the one that is in use, or being tried.
     """
 
     def __init__(
@@ -42,7 +50,8 @@ class PeerLinkActor:
     ) -> None:
         """`displaced` is set if the peer refuses this node because it knows it with another data directory."""
         self._peer = peer
-        self._address = address
+        self.addresses: tuple[Address, ...] = (address,)
+        self.address = address
         self._inbox = inbox
         self._raft = raft
         self._transport = transport
@@ -71,16 +80,38 @@ class PeerLinkActor:
         """The peer has connected to this node. If this link is down, reconnect now: an answer may be a vote."""
         self._peer_is_there.set()
 
+    async def _connect(self, opened: AsyncExitStack) -> PeerStream:
+        """A stream to the first address at which the peer answers. Raises the error of the last address."""
+        first, *others = self.addresses
+        self.address = first
+        while True:
+            try:
+                stream = await opened.enter_async_context(
+                    self._transport.connect(self._peer, self.address, self.incarnation)
+                )
+                break
+            except ConnectionFailedError:
+                if not others:
+                    raise
+                self.address = others.pop(0)
+        if self.address == first:
+            log.info("peer connected", peer=self._peer)
+        else:
+            command = f"mynode members move {self._peer}={self.address}"
+            log.warning("peer connected at another address", peer=self._peer, expected=str(first), command=command)
+        return stream
+
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         retry_s = FIRST_RETRY_S
         unsent: list[PeerMessage] = []
+        report_at: float | None = None
         while True:
             is_second_try = bool(unsent)
             try:
-                async with self._transport.connect(self._peer, self._address, self.incarnation) as stream:
-                    log.info("peer connected", peer=self._peer)
-                    retry_s = FIRST_RETRY_S
+                async with AsyncExitStack() as opened:
+                    stream = await self._connect(opened)
+                    retry_s, report_at = FIRST_RETRY_S, None
                     while True:
                         if not unsent:
                             unsent = await self._next_messages(stream)
@@ -93,7 +124,12 @@ class PeerLinkActor:
                 if (left_out := self._seldom.due("refused")) is not None:
                     log.warning("peer refuses this node", peer=self._peer, reason=error.message, **left_out)
             except ConnectionFailedError as error:
-                log.debug("peer unreachable", peer=self._peer, reason=str(error))
+                if report_at is None:
+                    report_at = trio.current_time() + REPORT_AFTER_S
+                elif report_at <= trio.current_time():
+                    report_at = inf
+                    tried = ", ".join(map(str, self.addresses))
+                    log.warning("peer unreachable", peer=self._peer, tried=tried, reason=error.message)
             self._raft.post(LinkBroken(self._peer), leave=RAFT_RESERVED)
             if unsent and not is_second_try:
                 continue

@@ -347,7 +347,7 @@ class RaftActor:
         if effects.membership is not None:
             self.membership = effects.membership
             self._links.update(effects.membership)
-            self.known_members.value = self._known_members()
+            self.addresses_changed()
         for objection in effects.objections:
             self._streams[objection.sender](objection.reason)
         self._tracer.synced(self._durable)
@@ -382,6 +382,10 @@ class RaftActor:
         if effects.removed and not self.removed.is_set():
             log.error("this node was removed from the cluster", node=self._core.status().node_id)
             self.removed.set()
+
+    def addresses_changed(self) -> None:
+        """Update `known_members`."""
+        self.known_members.value = self._known_members()
 
     def _known_members(self) -> KnownMembers:
         membership = self.membership

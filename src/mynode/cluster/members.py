@@ -1,4 +1,4 @@
-"""`mynode members`: lists, adds and removes members of a running cluster."""
+"""`mynode members`: lists, adds, moves and removes members of a running cluster."""
 
 from __future__ import annotations
 
@@ -58,13 +58,30 @@ def _row(member: MemberStatus) -> list[str]:
 
 def add_member(target: str, node: str, token_file: Path, *, timeout_s: float) -> int:
     """Add a node, given as `6=host:port`, and wait until it is a voter. Returns the exit code."""
-    number, equals, where = node.partition("=")
-    if not (equals and number.isascii() and number.isdigit()):
-        raise ConfigError(f'"{node}" does not name a node', hint="Write ID=HOST:PORT, for example 6=127.0.0.1:9606.")
+    number, where = _node_at(node)
     cluster = parse_target(target)
-    trio.run(_add, cluster, token_for(cluster, token_file), int(number), Address.parse(where), timeout_s)
+    trio.run(_add, cluster, token_for(cluster, token_file), number, where, timeout_s)
     sys.stdout.write(f"node {number} is a voter\n")
     return EXIT_DONE
+
+
+def move_member(target: str, node: str, token_file: Path) -> int:
+    """Change the address of a member, given as `2=host:port`, which must answer there. Returns the exit code."""
+    number, where = _node_at(node)
+    cluster = parse_target(target)
+    trio.run(_move, cluster, token_for(cluster, token_file), number, where)
+    sys.stdout.write(f"node {number} is at {where}\n")
+    return EXIT_DONE
+
+
+def _node_at(text: str) -> tuple[NodeId, Address]:
+    number, equals, where = text.partition("=")
+    if not (equals and number.isascii() and number.isdigit()):
+        raise ConfigError(f'"{text}" does not name a node', hint="Write ID=HOST:PORT, for example 6=127.0.0.1:9606.")
+    address = Address.parse(where)
+    if address.is_wildcard:
+        raise ConfigError(f"other nodes cannot connect to {address}", hint="Give a name or address of its machine.")
+    return int(number), address
 
 
 def remove_member(target: str, node_id: NodeId, token_file: Path) -> int:
@@ -83,7 +100,9 @@ async def _list(cluster: Target) -> Members:
 async def _add(cluster: Target, token: ClusterToken | None, node_id: NodeId, where: Address, timeout_s: float) -> None:
     async with open_bridge():
         members = await ask_leader(cluster, partial(ask_members, token=token, access=cluster.access))
-        await _check_new_node(NodeIdentity(members.cluster_id, node_id), where, token, cluster.access)
+        await _check_node(
+            NodeIdentity(members.cluster_id, node_id), where, token, cluster.access, "with the setting `join`"
+        )
         member = _member(members, node_id)
         if member is not None and (member.is_voter or member.address != str(where)):
             raise OperationRefusedError(f"node {node_id} is a member already, at {member.address}")
@@ -98,12 +117,20 @@ async def _add(cluster: Target, token: ClusterToken | None, node_id: NodeId, whe
             return
         raise OperationRefusedError(
             f"node {node_id} did not catch up within {timeout_s:g} s and remains a learner",
-            hint="Run the same command again; it continues where it stopped.",
+            hint="Run the same command again; it continues where it stopped. If the node's log says "
+            "`peer unreachable`, correct that peer's address with `mynode members move`.",
         )
 
 
-async def _check_new_node(new: NodeIdentity, where: Address, token: ClusterToken | None, access: Access) -> None:
-    """Check that the new node runs and has the expected identity, so that mistakes are found before it is added."""
+async def _move(cluster: Target, token: ClusterToken | None, node_id: NodeId, where: Address) -> None:
+    async with open_bridge():
+        members = await ask_leader(cluster, partial(ask_members, token=token, access=cluster.access))
+        await _check_node(NodeIdentity(members.cluster_id, node_id), where, token, cluster.access, "at its new address")
+        await _change(cluster, token, MembershipChange(ChangeKind.MOVE, node_id, str(where)))
+
+
+async def _check_node(new: NodeIdentity, where: Address, token: ClusterToken | None, access: Access, how: str) -> None:
+    """Check that the expected node runs there, so that a wrong address never enters the configuration."""
     try:
         if token is None:
             status = await ask_status(where, access)
@@ -117,7 +144,7 @@ async def _check_new_node(new: NodeIdentity, where: Address, token: ClusterToken
     except ConnectionFailedError as error:
         raise OperationRefusedError(
             f"node {new.node_id} does not answer: {error.message}",
-            hint="Start it first, with the setting `join`.",
+            hint=f"Start it first, {how}.",
         ) from error
     if found != new:
         raise OperationRefusedError(
@@ -150,7 +177,7 @@ async def _change(cluster: Target, token: ClusterToken | None, change: Membershi
 def _is_done(members: Members, change: MembershipChange) -> bool:
     member = _member(members, change.node_id)
     match change.kind:
-        case ChangeKind.ADD_LEARNER:
+        case ChangeKind.ADD_LEARNER | ChangeKind.MOVE:
             return member is not None and member.address == change.address
         case ChangeKind.PROMOTE:
             return member is not None and member.is_voter

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 import trio
 
 from mynode.actors.ports import NodeStatus
-from mynode.base.access import Target, parse_target
+from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import (
@@ -67,24 +67,50 @@ async def find_leader(cluster: Target) -> Address:
         ConnectionFailedError: no node can be reached.
         NoQuorumError: the nodes know no leader.
     """
-    statuses: list[NodeStatus] = []
+    statuses: list[tuple[Address, NodeStatus]] = []
     failures: list[MyNodeError] = []
 
     async def look(address: Address) -> None:
         try:
-            statuses.append(await ask_status(address, cluster.access))
+            statuses.append((address, await ask_status(address, cluster.access)))
         except MyNodeError as error:
             failures.append(error)
 
     async with trio.open_nursery() as nursery:
         for address in cluster.addresses:
             nursery.start_soon(look, address)
-    known = [(status.term, status.leader_address) for status in statuses if status.leader_address is not None]
+    # A leader that has answered is reached there, even if it has moved and the cluster still has its old address.
+    answered = {status.node_id: address for address, status in statuses}
+    known = [
+        (status.term, answered.get(status.leader_id or 0, status.leader_address))
+        for _, status in statuses
+        if status.leader_address is not None
+    ]
     if known:
         return max(known, key=lambda each: each[0])[1]
     if statuses:
         raise NoQuorumError("the nodes know no leader", hint="Check `mynode status`.")
     raise ConnectionFailedError(f"no node can be reached: {failures[0].message}", hint="Is the cluster running?")
+
+
+def statuses_by_token(addresses: Sequence[Address], token_file: Path, access: Access) -> dict[Address, dict[str, Any]]:
+    """For each node, the fields of its status as JSON has them, or an `error`. Raises `ConfigError`."""
+    token = ClusterToken.read(token_file)
+    found: dict[Address, dict[str, Any]] = {}
+
+    async def look(address: Address) -> None:
+        try:
+            found[address] = (await ask_status(address, access, token)).fields()
+        except MyNodeError as error:
+            found[address] = {"error": error.message}
+
+    async def look_at_all() -> None:
+        async with open_bridge(), trio.open_nursery() as nursery:
+            for address in addresses:
+                nursery.start_soon(look, address)
+
+    trio.run(look_at_all)
+    return found
 
 
 def transfer_leader(target: str, to: NodeId, token_file: Path) -> int:

@@ -74,10 +74,11 @@ def recover(paths: Sequence[Path], lost: str, directory: Path) -> int:
         _check_loss(membership, {survivor.identity.node_id for survivor in survivors}, lost_ids)
         _check_silence(newest.identity.cluster_id, membership)
         view = machine.view()
-        make_cluster(directory, 1, view.tree.scan(b"", None), view.version)
+        cluster_id = make_cluster(directory, 1, view.tree.scan(b"", None), view.version)
     when = f"{datetime.fromtimestamp(time_ms / 1000, UTC):%Y-%m-%d %H:%M:%S} UTC" if time_ms else "an unknown time"
     sys.stdout.write(
         f"{directory}: a new cluster of one node, from {newest.path}\n"
+        f'Its cluster_id is "{cluster_id}".\n'
         f"The last recovered entry is {view.version:,}, of {when}.\n"
         f"Later changes are missing if only lost nodes had them: {', '.join(map(str, sorted(lost_ids)))}.\n"
     )

@@ -54,8 +54,10 @@ def restore(paths: Sequence[Path], directory: Path, nodes: int, at: str | None) 
     return EXIT_DONE
 
 
-def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Record]], version: Version) -> None:
+def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Record]], version: Version) -> str:
     """Create a directory for `mynode cluster` whose nodes inherit these records; see `machine.succession`.
+
+    Returns the id of the new cluster.
 
     Raises:
         ConfigError: the number of nodes is out of range.
@@ -69,6 +71,7 @@ def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Rec
         make_nodes(draft, cluster_id, nodes, _counted(inherited(records, begins_at), progress), begins_at)
         write_cluster_file(draft, cluster_id, nodes)
     progress.end()
+    return cluster_id
 
 
 def _counted(state: Iterator[tuple[bytes, bytes]], progress: Progress) -> Iterator[tuple[bytes, bytes]]:

@@ -143,7 +143,7 @@ class Node:
     Args:
         members: the addresses of a new cluster's first voters, including this node; empty if this node joins a running
             cluster. If the raft log or the checkpoint already has a configuration, that decides who the members are,
-            but addresses given here still take precedence.
+            and `mynode.actors.links` explains what the addresses given here still do.
         files: the node's open files; the caller closes them.
         checkpoint_entries: a checkpoint begins after this many entries, and this many stay in the log before it.
         timeouts: limits for statements and idle transactions.
@@ -342,6 +342,7 @@ class Node:
             voters=tuple(sorted(self._members)),
             addresses={member: str(address) for member, address in self._members.items()},
             incarnation=files.incarnation,
+            address=self._links.agreed_address(self._identity.node_id),
             heartbeat_ticks=timing.heartbeat_ticks,
             election_ticks=timing.election_ticks,
             first_election_ticks=timing.heartbeat_ticks + 1,
@@ -487,6 +488,7 @@ class Node:
         """
         if address is not None:
             self._links.greet(sender, address)
+            self.raft.addresses_changed()
             self._timekeeper.tell(sender)
         if self.is_known_otherwise(sender, hello.sender):
             raise WrongIncarnationError.of(sender)
@@ -497,7 +499,8 @@ class Node:
             raise ShuttingDownError("the node is stopping: the cluster expects a different data directory")
         self._formats[sender] = hello.format
         if hello.sender:
-            self._raft_inbox.post(PeerIntroduced(sender, hello.sender), leave=RAFT_RESERVED)
+            introduced = PeerIntroduced(sender, hello.sender, self._links.agreed_address(sender))
+            self._raft_inbox.post(introduced, leave=RAFT_RESERVED)
 
     def _all_read(self, format_: int) -> bool:
         """Whether all members that this node has heard from can read this format. An older node would stop."""

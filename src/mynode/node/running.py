@@ -147,14 +147,14 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
     identity = NodeIdentity(config.cluster_id, config.node_id)
     certificates = find_certificates(config)
     token = find_token(config)
-    advertised = config.members.get(config.node_id, config.advertise or config.listen)
+    advertised = config.advertise or config.members.get(config.node_id, config.listen)
     cache_bytes = _divide_memory(config.max_memory)
     with (
         open_files(config.data_dir, identity, segment_bytes=config.log_segment_bytes, cache_bytes=cache_bytes) as files,
         disk_thread() as run_log_work,
     ):
         async with open_bridge():
-            members = {} if config.join else dict(config.members) or {config.node_id: advertised}
+            members = {} if config.join else {**config.members, config.node_id: advertised}
             if config.join and token is not None and not files.raft_log.last_index:
                 await check_cluster(config.join, identity, advertised, token, Access(certificates))
             measures = Measures()

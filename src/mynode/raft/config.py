@@ -17,13 +17,14 @@ class RaftConfig:
 
     `voters` and their `addresses` are a new cluster's first members, in use until the log or a snapshot contains a
     configuration. They are empty for a node that joins a running cluster: it waits to be added. `incarnation` is this
-    node's own; it may be empty.
+    node's own, and `address` is where it says it is; both may be empty.
     """
 
     node_id: NodeId
     voters: tuple[NodeId, ...]
     addresses: Mapping[NodeId, str] = field(default_factory=dict)
     incarnation: Incarnation = ""
+    address: str = ""
     election_ticks: int = limits.ELECTION_TICKS
     first_election_ticks: int | None = None
     """Replaces `election_ticks` before the first term, and just after a restart unless `promise_ms` is set."""

@@ -173,8 +173,8 @@ class RaftCore:
                         self._leadership.unreachable(peer)
                     elif peer == self._state.leader:
                         self._election.leader_lost()
-                case PeerIntroduced(peer, incarnation):
-                    self._state.introduced(peer, incarnation)
+                case PeerIntroduced(peer, incarnation, address):
+                    self._state.introduced(peer, incarnation, address)
                 case TransferLeadership(to):
                     self._transfer(to)
                 case ChangeMembership():

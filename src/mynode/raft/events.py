@@ -95,11 +95,12 @@ class PeerUnreachable(Frozen):
 
 class PeerIntroduced(Frozen):
     """The peer has announced its incarnation. A leader records it in the configuration, unless one is recorded
-    already.
+    already. It also records `address`, if that is not empty: the peer is known to be there.
     """
 
     peer: NodeId
     incarnation: Incarnation
+    address: str = ""
 
 
 class ChangeMembership(Frozen):

@@ -48,6 +48,7 @@ class ChangeKind(Enum):
     """The node receives the log but does not count in any quorum, so it can catch up without risk (4.2.1)."""
     PROMOTE = "make a learner a voter"
     REMOVE = "remove a node"
+    MOVE = "change a member's address"
 
 
 class ChangeRefusal(Enum):
@@ -63,12 +64,13 @@ class ChangeRefusal(Enum):
     LAST_VOTER = "it is the last voter"
     REMOVED_BEFORE = "a node with this id was removed, and ids are never reused"
     ADDRESS_TAKEN = "another member has this address"
+    ELSEWHERE = "its own settings name another address; change `advertise` or `members` there, and restart it"
     TOO_MANY = "the cluster has the maximum number of members"
     OVERTAKEN = "another leader overwrote its log entry"
 
 
 class MembershipChange(Frozen):
-    """One step from one configuration to the next. Only `ADD_LEARNER` uses `address`."""
+    """One step from one configuration to the next. Only `ADD_LEARNER` and `MOVE` use `address`."""
 
     kind: ChangeKind
     node_id: NodeId
@@ -106,6 +108,12 @@ class Membership:
         """The same members, with missing incarnations filled in from `heard`."""
         return replace(self, incarnations={**self.incarnations, **self.unknown_of(heard)})
 
+    def moved(self, addresses: Mapping[NodeId, str]) -> Membership:
+        """The same members, at these addresses. Empty addresses, and those of other nodes, are ignored."""
+        voters = {node_id: addresses.get(node_id) or old for node_id, old in self.voters.items()}
+        learners = {node_id: addresses.get(node_id) or old for node_id, old in self.learners.items()}
+        return replace(self, voters=voters, learners=learners)
+
     def after(self, change: MembershipChange) -> Membership | ChangeRefusal:
         """The configuration after the change, or the reason why the change is not allowed."""
         node_id, voters, learners, removed = change.node_id, dict(self.voters), dict(self.learners), self.removed
@@ -118,6 +126,12 @@ class Membership:
                 if node_id not in learners:
                     return ChangeRefusal.NOT_LEARNER if node_id in voters else ChangeRefusal.NOT_MEMBER
                 voters[node_id] = learners.pop(node_id)
+            case ChangeKind.MOVE:
+                if node_id not in self.members:
+                    return ChangeRefusal.NOT_MEMBER
+                if any(at == change.address for other, at in self.members.items() if other != node_id):
+                    return ChangeRefusal.ADDRESS_TAKEN
+                return self.moved({node_id: change.address})
             case ChangeKind.REMOVE:
                 if node_id not in self.members:
                     return ChangeRefusal.NOT_MEMBER

@@ -139,8 +139,8 @@ class Proposals:
             self.append_incarnations()
 
     def append_incarnations(self) -> None:
-        """This node leads: append the same configuration with the incarnations that members have announced since."""
-        known = self._state.membership.knowing(self._state.incarnations)
+        """This node leads: append the same configuration with what members have announced since."""
+        known = self._state.known_membership()
         self._append_own(EntryKind.CONFIG, b"", encode_membership(known))
 
     def append_change(self, id_: ProposalId, membership: Membership) -> None:

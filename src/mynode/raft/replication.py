@@ -368,6 +368,8 @@ class Leadership:
         after = state.membership.after(change)
         if isinstance(after, ChangeRefusal):
             return after
+        if change.kind is ChangeKind.MOVE and state.addresses.get(change.node_id, "") not in ("", change.address):
+            return ChangeRefusal.ELSEWHERE
         if change.kind is ChangeKind.PROMOTE and change.node_id in state.membership.learners:
             progress = self.progress[change.node_id]
             lacks = state.log.last_index - progress.match_index

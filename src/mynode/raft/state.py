@@ -54,6 +54,8 @@ class NodeState:
         """The incarnations that members have announced to this process."""
         if config.incarnation:
             self.incarnations[config.node_id] = config.incarnation
+        self.addresses: dict[NodeId, str] = {config.node_id: config.address}
+        """Where members are known to be, whatever the configuration says; empty if that is not known."""
         since = self.memberships.newest_index
         self.memberships.appended(entry for entry in (*restored.configs, *restored.tail) if entry.index > since)
         self._count_members()
@@ -73,11 +75,16 @@ class NodeState:
         self._find_unrecorded()
 
     def _find_unrecorded(self) -> None:
-        self.unrecorded: bool = bool(self.membership.unknown_of(self.incarnations))
-        """Whether the configuration lacks an incarnation that a member has announced."""
+        self.unrecorded: bool = self.known_membership() != self.membership
+        """Whether the configuration lacks an incarnation or an address that a member has announced."""
 
-    def introduced(self, peer: NodeId, incarnation: Incarnation) -> None:
-        """Record the incarnation that the peer has announced."""
+    def known_membership(self) -> Membership:
+        """The configuration with everything that members have announced."""
+        return self.membership.knowing(self.incarnations).moved(self.addresses)
+
+    def introduced(self, peer: NodeId, incarnation: Incarnation, address: str) -> None:
+        """Note what the peer has announced."""
+        self.addresses[peer] = address
         self.incarnations[peer] = incarnation
         self._find_unrecorded()
 

@@ -50,7 +50,10 @@ def _check(cluster: Members, address: Address, identity: NodeIdentity, here: Add
             hint="Choose another node_id.",
         )
     known = {member.node_id: member.address for member in cluster.members}
-    if known.get(identity.node_id, str(here)) != str(here):
+    if known.get(identity.node_id, str(here)) != str(here) and not here.is_wildcard:
         raise ConfigError(f"node {identity.node_id} of the cluster is at {known[identity.node_id]}, not at {here}")
     if identity.node_id not in known:
-        log.info("waiting to be added", command=f"mynode members add {identity.node_id}={here}")
+        where = f"HOST:{here.port}" if here.is_wildcard else here
+        log.info("waiting to be added", command=f"mynode members add {identity.node_id}={where}")
+    if here.is_wildcard:
+        log.warning("other nodes cannot find this one by themselves if it moves; set `advertise`", listen=str(here))

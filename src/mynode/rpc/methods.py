@@ -17,6 +17,7 @@ from mynode.rpc.generated.mynode.v1 import (
     GreetResponse,
     ListMembersRequest,
     MembersResponse,
+    MoveMemberRequest,
     PeerFrame,
     PromoteMemberRequest,
     RemoveMemberRequest,
@@ -58,6 +59,9 @@ TRANSFER_LEADERSHIP: Final = Method(
 )
 LIST_MEMBERS: Final = Method(
     "/mynode.v1.ClusterService/ListMembers", Cardinality.UNARY_UNARY, ListMembersRequest, MembersResponse
+)
+MOVE_MEMBER: Final = Method(
+    "/mynode.v1.ClusterService/MoveMember", Cardinality.UNARY_UNARY, MoveMemberRequest, MembersResponse
 )
 ADD_MEMBER: Final = Method(
     "/mynode.v1.ClusterService/AddMember", Cardinality.UNARY_UNARY, AddMemberRequest, MembersResponse

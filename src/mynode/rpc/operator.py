@@ -18,6 +18,7 @@ from mynode.rpc.call import ask, greet, open_channel
 from mynode.rpc.generated.mynode.v1 import (
     AddMemberRequest,
     ListMembersRequest,
+    MoveMemberRequest,
     PromoteMemberRequest,
     RemoveMemberRequest,
     StatusRequest,
@@ -26,6 +27,7 @@ from mynode.rpc.generated.mynode.v1 import (
 from mynode.rpc.methods import (
     ADD_MEMBER,
     LIST_MEMBERS,
+    MOVE_MEMBER,
     PROMOTE_MEMBER,
     REMOVE_MEMBER,
     STATUS,
@@ -38,9 +40,10 @@ CHANGE_TIMEOUT_S: Final = 10.0
 """Longer than the node's own timeouts for these requests, so that its error arrives."""
 
 
-async def ask_status(address: Address, access: Access = PLAIN) -> NodeStatus:
+async def ask_status(address: Address, access: Access = PLAIN, token: ClusterToken | None = None) -> NodeStatus:
     """The status of the node at `address`; raises `ConnectionFailedError`, `ShuttingDownError`."""
-    return status_from_message(await ask(address, STATUS, StatusRequest(), timeout_s=STATUS_TIMEOUT_S, access=access))
+    response = await ask(address, STATUS, StatusRequest(), timeout_s=STATUS_TIMEOUT_S, token=token, access=access)
+    return status_from_message(response)
 
 
 async def ask_identity(address: Address, token: ClusterToken, access: Access = PLAIN) -> NodeIdentity:
@@ -79,6 +82,8 @@ async def ask_change(
             response = await ask_proven(ADD_MEMBER, AddMemberRequest(node_id=number, address=change.address))
         case ChangeKind.PROMOTE:
             response = await ask_proven(PROMOTE_MEMBER, PromoteMemberRequest(node_id=number))
+        case ChangeKind.MOVE:
+            response = await ask_proven(MOVE_MEMBER, MoveMemberRequest(node_id=number, address=change.address))
         case ChangeKind.REMOVE:
             response = await ask_proven(REMOVE_MEMBER, RemoveMemberRequest(node_id=number))
         case _:

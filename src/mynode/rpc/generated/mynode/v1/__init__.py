@@ -16,6 +16,7 @@ __all__ = (
     "ListMembersRequest",
     "Member",
     "MembersResponse",
+    "MoveMemberRequest",
     "PeerFrame",
     "PeerStatus",
     "PromoteMemberRequest",
@@ -325,6 +326,19 @@ class MembersResponse(betterproto2.Message):
 
 
 default_message_pool.register_message("mynode.v1", "MembersResponse", MembersResponse)
+
+
+@dataclass(eq=False, repr=False)
+class MoveMemberRequest(betterproto2.Message):
+    node_id: "int" = betterproto2.field(1, betterproto2.TYPE_UINT32)
+
+    address: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
+    """
+    host:port
+    """
+
+
+default_message_pool.register_message("mynode.v1", "MoveMemberRequest", MoveMemberRequest)
 
 
 @dataclass(eq=False, repr=False)
