@@ -106,7 +106,10 @@ def _with_access(command: Callable[..., None]) -> Callable[..., None]:
 
 @app.command()
 def cluster(
-    nodes: Annotated[int, typer.Option(help="Number of nodes; an odd number is best.")] = servers.NODES,
+    nodes: Annotated[
+        int | None,
+        typer.Option(help=f"Number of nodes of a new cluster; {servers.NODES} by default. An odd number is best."),
+    ] = None,
     base_port: Annotated[int, typer.Option(help="Port of node 1; the others use the next ones.")] = servers.BASE_PORT,
     data_dir: Annotated[Path, typer.Option(help="Directory for the nodes' data.")] = servers.DATA_DIR,
 ) -> None:
@@ -194,6 +197,8 @@ def export(
     """Export a consistent snapshot of a database as SQL or CSV."""
     from mynode.shell.export import export as export_database
 
+    if embedded is not None and not embedded.is_dir():
+        raise ConfigError(f"{embedded} is not a directory")
     target = _joined(addresses) if embedded is None else f"file:{embedded}"
     raise typer.Exit(
         export_database(target, database, output, "csv" if spreadsheet else output_format, for_spreadsheet=spreadsheet)
@@ -205,11 +210,12 @@ def export(
 def status(
     addresses: _Addresses = None,
     output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Show the status of every node."""
     from mynode.cluster.report import show_status
 
-    raise typer.Exit(show_status(_joined(addresses), as_json=output_format == "json"))
+    raise typer.Exit(show_status(_joined(addresses), as_json=output_format == "json", token_file=cluster_token_file))
 
 
 @app.command("transfer-leader")
@@ -225,7 +231,7 @@ def transfer_leader(
     raise typer.Exit(transfer(_joined(addresses), node, cluster_token_file))
 
 
-members_app = typer.Typer(no_args_is_help=True, help="List, add and remove members of the cluster.")
+members_app = typer.Typer(no_args_is_help=True, help="List, add, move and remove members of the cluster.")
 app.add_typer(members_app, name="members")
 
 
@@ -253,6 +259,19 @@ def members_add(
     from mynode.cluster.members import add_member
 
     raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout))
+
+
+@members_app.command("move")
+@_with_access
+def members_move(
+    node: Annotated[str, typer.Argument(metavar="ID=HOST:PORT", help="The member, which must be running there.")],
+    addresses: _Addresses = None,
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
+) -> None:
+    """Change the address at which nodes and clients reach a member."""
+    from mynode.cluster.members import move_member
+
+    raise typer.Exit(move_member(_joined(addresses), node, cluster_token_file))
 
 
 @members_app.command("remove")
@@ -411,7 +430,7 @@ def restore(
         str | None, typer.Option(help="Restore the data as of this time, such as '2030-01-31 12:00:00+00'.")
     ] = None,
 ) -> None:
-    """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR --nodes N`."""
+    """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR`."""
     from mynode.cluster.restore import restore as restore_backups
 
     raise typer.Exit(restore_backups(files, data_dir, nodes, at))

@@ -12,10 +12,11 @@ import trio
 from mynode.actors.connection import FrontConnection
 from mynode.actors.ports import NodeIdentity, NodeStatus, SessionPort
 from mynode.base.address import Address
-from mynode.base.errors import ConnectionFailedError, ShuttingDownError
+from mynode.base.errors import ConnectionFailedError, DataDirectoryError, ShuttingDownError
 from mynode.node import STOP_TIMEOUT_S, Node, Surroundings, Timing, open_files
 from mynode.observability.logging import log_warnings_only
 from mynode.session.api import SessionRequest, StatementReply
+from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE
 
 IDENTITY: Final = NodeIdentity(cluster_id="embedded", node_id=1)
 ADDRESS: Final = Address("embedded", 1)
@@ -69,15 +70,27 @@ class EmbeddedTransport:
         return await self._node.status()
 
 
+def _refuse_cluster(directory: Path) -> None:
+    """An embedded node would create an empty database beside the cluster's data, which looks as if that were lost."""
+    if (directory / IDENTITY_FILE).exists():
+        return
+    if (directory / CLUSTER_FILE).exists() or any(directory.glob(f"node-*/{IDENTITY_FILE}")):
+        raise DataDirectoryError(
+            f"{directory} is the data directory of a cluster, not of an embedded database",
+            hint=f"Start it with `mynode cluster --data-dir {directory}`, and connect to its address.",
+        )
+
+
 @asynccontextmanager
 async def open_embedded(directory: Path) -> AsyncIterator[EmbeddedTransport]:
     """Run a node for the duration of the block, with its data in `directory`, which is created if it does not exist.
 
     Raises:
-        DataDirectoryError: the directory cannot be used, is in use, or belongs to a node of a cluster.
+        DataDirectoryError: the directory cannot be used, is in use, or belongs to a cluster or to one of its nodes.
         CorruptionError: its raft log is damaged.
     """
     log_warnings_only()
+    _refuse_cluster(directory)
     with open_files(directory, IDENTITY) as files:
         node = Node(
             IDENTITY, {IDENTITY.node_id: ADDRESS}, files, timing=Timing(tick_ms=10), surroundings=Surroundings()

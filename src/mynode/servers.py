@@ -33,11 +33,14 @@ def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
     run_node_process(load_config(config), follow_stdin=follow_stdin)
 
 
-def cluster(nodes: int = NODES, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
-    """Run a cluster and its console, until a signal."""
+def cluster(nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
+    """Run a cluster and its console, until a signal. By default it has as many nodes as before, or `NODES`."""
     with hidden(*_UNUSED):
+        from mynode.cluster.directory import known_size
         from mynode.cluster.local import run_local_cluster
 
+    if nodes is None:
+        nodes = known_size(data_dir) or NODES
     run_local_cluster(nodes, base_port, data_dir, _serve_console)
 
 

@@ -162,10 +162,12 @@ class Logins:
             raise await self.refusal(caller, user)
         return await self.name_of(caller, user, admitted)
 
-    async def check_operator(self, caller: Caller, name: str | None, password: str) -> None:
+    async def check_operator(
+        self, caller: Caller, name: str | None, password: str, *, needs_proof: bool = True
+    ) -> None:
         """Raise an error unless the client authenticates as a member of the role `mynode_operator`."""
         await self.catch_up()
-        user = await self.log_in(caller, name, password, needs_proof=True)
+        user = await self.log_in(caller, name, password, needs_proof=needs_proof)
         roles = await self._sessions.roles(fresh=False)
         role = roles.get(user)
         if role is None or not (role.is_superuser or roles[OPERATOR].id in reached(roles, role)):

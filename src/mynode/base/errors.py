@@ -119,6 +119,10 @@ class AddressInUseError(MyNodeError):
     deterministic = False
 
 
+class AddressNotYetFreeError(AddressInUseError):
+    """A node finds its port in use. That can pass, so whoever supervises the node should start it again."""
+
+
 # --- storage --------------------------------------------------------------------------------------------------------
 
 
@@ -160,8 +164,8 @@ class CorruptionError(MyNodeError):
     @classmethod
     def of_other_version(cls, found: object, known: int, *, file: str) -> CorruptionError:
         """The file is not damaged, but another version of MyNode wrote it in another format."""
-        return cls(
-            f"another version of MyNode wrote this: its format is {found}, not {known}",
+        return OtherVersionError(
+            f"{OtherVersionError.WORDS}: its format is {found}, not {known}",
             file=file,
             offset=0,
             hint="Nothing is damaged. Use the version that wrote it, or start with an empty data directory.",
@@ -170,7 +174,13 @@ class CorruptionError(MyNodeError):
     def inside(self, directory: str) -> CorruptionError:
         """The same error with the file's path, and a hint."""
         hint = self.hint or f"`mynode repair {directory}` explains what to do."
-        return CorruptionError(self._problem, file=f"{directory}/{self.file}", offset=self.offset, hint=hint)
+        return type(self)(self._problem, file=f"{directory}/{self.file}", offset=self.offset, hint=hint)
+
+
+class OtherVersionError(CorruptionError):
+    """A file is intact, but has a format that this version does not know."""
+
+    WORDS = "another version of MyNode wrote this"
 
 
 # --- cluster --------------------------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@ from typing import Final
 
 from mynode.base.errors import (
     AddressInUseError,
+    AddressNotYetFreeError,
     ConfigError,
     ConnectionFailedError,
     CorruptionError,
@@ -35,6 +36,8 @@ EXIT_INTERRUPTED: Final = 130
 def exit_code(error: MyNodeError) -> int:
     """The exit code of a command that ended with `error`."""
     match error:
+        case AddressNotYetFreeError():
+            return EXIT_FAILED
         case ConfigError() | DataDirectoryError() | AddressInUseError():
             return EXIT_USAGE
         case CorruptionError() | WrongIncarnationError():

@@ -31,7 +31,7 @@ def _classes_by_sqlstate() -> dict[str, type[MyNodeError]]:
     while waiting:
         cls = waiting.pop()
         waiting.extend(cls.__subclasses__())
-        if cls not in (MyNodeError, CorruptionError, RemoteError):
+        if cls not in (MyNodeError, RemoteError) and not issubclass(cls, CorruptionError):
             found.setdefault(cls.sqlstate, cls)
     return found
 

@@ -19,7 +19,7 @@ from mynode.base import durable
 from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken
-from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError
+from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError
 from mynode.base.exit_codes import EXIT_DONE
 from mynode.cluster.operations import token_for
 from mynode.cluster.progress import Progress
@@ -39,7 +39,7 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
     if path.exists():
         raise ConfigError(f"{path} exists already", hint="Use a new file name for each backup.")
     cluster = parse_target(addresses)
-    token = token_for(cluster, token_file)
+    token = token_for(cluster, token_file) if token_file.exists() else None  # A single node may have none.
     draft = path.with_name(f"{path.name}.unfinished")
     draft.touch(mode=0o600)  # The file will hold all data, including the password verifiers.
     with draft.open("ab") as file:
@@ -52,8 +52,10 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
         try:
             title, progress = trio.run(_from_any_node, cluster, token, since, file)
             durable.publish(draft, path)
-        except BaseException:
+        except BaseException as error:
             draft.unlink(missing_ok=True)
+            if isinstance(error, NodeRefusedError) and isinstance(error.__cause__, NotProvenError):
+                token_for(cluster, token_file)  # If the file is missing, that is the better explanation.
             raise
     kind = "the cluster" if title.base_name is None else f"what has changed since {title.base_name}"
     sys.stdout.write(f"{path}: {kind}, as of version {title.version:,}, {progress.bytes:,} bytes\n")

@@ -26,7 +26,7 @@ from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
-from mynode.storage.data_directory import UNFINISHED
+from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE, UNFINISHED
 
 
 class ClusterPlan(Frozen):
@@ -75,6 +75,11 @@ def open_cluster_directory(directory: Path, members: Mapping[NodeId, Address]) -
             raise DataDirectoryError(
                 f"the restore or recovery into {directory} has not finished", hint="Wait for it, or run it again."
             )
+        if (directory / IDENTITY_FILE).exists() and not (directory / CLUSTER_FILE).exists():
+            raise DataDirectoryError(
+                f"{directory} is the data directory of a single node or an embedded database, not of a cluster",
+                hint=f"Use `mynode node` or `mynode sql --embedded {directory}`, or give another directory.",
+            )
         durable.make_directory(directory)
         lock = (directory / "cluster.lock").open("w")
     except OSError as error:
@@ -89,24 +94,36 @@ def open_cluster_directory(directory: Path, members: Mapping[NodeId, Address]) -
 
 def _cluster_id(directory: Path, nodes: int) -> str:
     """The id in `cluster.toml`; writes the file first if it does not exist."""
-    path = directory / "cluster.toml"
     try:
-        if not path.exists():
+        if not (directory / CLUSTER_FILE).exists():
             write_cluster_file(directory, secrets.token_hex(8), nodes)
-        known = tomllib.loads(path.read_text("utf-8"))
-        cluster_id, known_nodes = str(known["cluster_id"]), int(known["nodes"])
     except OSError as error:
         raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError, KeyError, ValueError) as error:
-        raise DataDirectoryError(f"{path} is damaged: {error}") from error
+    cluster_id, known_nodes = _read_cluster_file(directory)
     if known_nodes != nodes:
         raise DataDirectoryError(f"data directory {directory} belongs to a cluster of {known_nodes} nodes, not {nodes}")
     return cluster_id
 
 
+def known_size(directory: Path) -> int | None:
+    """The number of nodes of the cluster in `directory`; None if there is none. Raises `DataDirectoryError`."""
+    return _read_cluster_file(directory)[1] if (directory / CLUSTER_FILE).exists() else None
+
+
+def _read_cluster_file(directory: Path) -> tuple[str, int]:
+    path = directory / CLUSTER_FILE
+    try:
+        known = tomllib.loads(path.read_text("utf-8"))
+        return str(known["cluster_id"]), int(known["nodes"])
+    except OSError as error:
+        raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
+    except (tomllib.TOMLDecodeError, UnicodeDecodeError, KeyError, ValueError) as error:
+        raise DataDirectoryError(f"{path} is damaged: {error}") from error
+
+
 def write_cluster_file(directory: Path, cluster_id: str, nodes: int) -> None:
     """Write `cluster.toml`. Raises `OSError`."""
-    durable.write_file(directory / "cluster.toml", f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n'.encode())
+    durable.write_file(directory / CLUSTER_FILE, f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n'.encode())
 
 
 def write_node_configs(plan: ClusterPlan, settings: Mapping[str, str | int]) -> None:

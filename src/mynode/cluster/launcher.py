@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable
 import trio
 from trio_util import move_on_when
 
-from mynode.base.errors import ConfigError
+from mynode.base.errors import ConfigError, OtherVersionError
 from mynode.base.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.base.ids import NodeId
 from mynode.cluster.directory import ClusterPlan
@@ -146,10 +146,11 @@ class Launcher:
 
     def _give_up(self, node_id: NodeId, reason: str) -> None:
         """A node with damaged files is not restarted. The others continue, unless all nodes have damaged files."""
-        self._terminal.say(f"node {node_id} is not restarted, because its files are damaged: {reason}")
+        state = "of another version" if OtherVersionError.WORDS in reason else "damaged"
+        self._terminal.say(f"node {node_id} is not restarted, because its files are {state}: {reason}")
         self._damaged.add(node_id)
         if self._damaged == set(self._plan.members):
-            self._failure = ConfigError(f"no node can start: the files of node {node_id} are damaged: {reason}")
+            self._failure = ConfigError(f"no node can start: the files of node {node_id} are {state}: {reason}")
             self._stopping.set()
 
     async def _run_node(self, node_id: NodeId) -> tuple[int, str]:

@@ -1,7 +1,8 @@
 """`mynode status`: the status of every node, as a table or as JSON.
 
 The nodes answer by HTTP. So the command imports neither gRPC nor SQL, and is cheap enough for monitoring. It discovers
-further nodes through the nodes that it is given.
+further nodes through the nodes that it is given. If a node wants a login and the caller has only the cluster's token,
+the node is asked over gRPC, where the token can be proven.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import sys
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from mynode.base.access import Access, parse_target
@@ -26,10 +28,10 @@ COLUMNS: Final = (
 )
 
 
-def show_status(addresses: str, *, as_json: bool) -> int:
+def show_status(addresses: str, *, as_json: bool, token_file: Path | None = None) -> int:
     """Ask all nodes for their status and print it. Returns the exit code: 3 if there is no quorum."""
     target = parse_target(addresses)
-    reports = _ask_all(target.addresses, target.access)
+    reports = _ask_all(target.addresses, target.access, token_file)
     answered = {report["node_id"] for report in reports if "node_id" in report}
     others = {
         Address.parse(peer["address"])
@@ -37,7 +39,7 @@ def show_status(addresses: str, *, as_json: bool) -> int:
         for peer in report.get("peers", ())
         if peer["node_id"] not in answered
     }
-    reports += _ask_all(sorted(others - set(target.addresses), key=str), target.access)
+    reports += _ask_all(sorted(others - set(target.addresses), key=str), target.access, token_file)
     if as_json:
         sys.stdout.write(json.dumps(reports) + "\n")
     else:
@@ -50,9 +52,16 @@ def show_status(addresses: str, *, as_json: bool) -> int:
     return EXIT_DONE if has_quorum(reports) else EXIT_UNREACHABLE
 
 
-def _ask_all(addresses: Sequence[Address], access: Access) -> list[Report]:
+def _ask_all(addresses: Sequence[Address], access: Access, token_file: Path | None) -> list[Report]:
     with ThreadPoolExecutor(max(len(addresses), 1)) as threads:
-        return list(threads.map(lambda address: _ask(address, access), addresses))
+        reports = dict(zip(addresses, threads.map(lambda address: _ask(address, access), addresses), strict=True))
+    refusing = [address for address, report in reports.items() if report.pop("wants_login", False)]
+    if refusing and access.user is None and token_file is not None and token_file.exists():
+        from mynode.cluster.operations import statuses_by_token
+
+        for address, found in statuses_by_token(refusing, token_file, access).items():
+            reports[address] = {"address": str(address), **found}
+    return list(reports.values())
 
 
 def _ask(address: Address, access: Access) -> Report:
@@ -67,7 +76,7 @@ def _ask(address: Address, access: Access) -> Report:
         answer = connection.getresponse()
         body = answer.read().decode()
         if answer.status != 200:
-            return {"address": str(address), "error": body.strip()}
+            return {"address": str(address), "error": body.strip(), "wants_login": answer.status == 401}
         return {"address": str(address), **json.loads(body)}
     except (OSError, HTTPException, ValueError) as error:
         return {"address": str(address), "error": str(error) or type(error).__name__}

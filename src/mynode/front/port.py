@@ -34,7 +34,7 @@ from mynode.actors.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
 from mynode.base.address import Address
 from mynode.base.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
 from mynode.base.cluster_token import ClusterToken
-from mynode.base.errors import AddressInUseError, ConfigError
+from mynode.base.errors import AddressNotYetFreeError, ConfigError
 from mynode.base.forks import keep_from_children
 from mynode.base.limits import MAX_UNKNOWN_CONNECTIONS
 from mynode.base.open_files import connections_per_protocol
@@ -260,7 +260,7 @@ async def _listen(address: Address) -> list[trio.SocketListener]:
         raise ConfigError(f"cannot listen on {address}: {error.strerror}") from error
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            raise AddressInUseError(
+            raise AddressNotYetFreeError(
                 f"cannot listen on {address}: the port is in use", hint="Is another node running there?"
             ) from error
         raise ConfigError(f"cannot listen on {address}: {error.strerror}") from error

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from mynode.base.disk import Disk
-from mynode.base.errors import CorruptionError
+from mynode.base.errors import CorruptionError, OtherVersionError
 from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.base.limits import KIB, MIB
 from mynode.inspect.directories import data_directories
@@ -31,9 +31,11 @@ class DirectoryCheck:
     """The result of a check: lines about sizes, notes about unusual but harmless facts, and problems.
 
     `is_log_whole`: the raft log is intact and begins with entry 1, so that the tree can be rebuilt from it.
+    `is_of_other_version`: the problems are no damage; this version does not know the format of the files.
     """
 
     is_log_whole: bool = False
+    is_of_other_version: bool = False
     sizes: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
@@ -67,6 +69,7 @@ def check_disk(disk: Disk) -> DirectoryCheck:
         log = recover(disk)
     except CorruptionError as error:
         result.problems.append(str(error))
+        result.is_of_other_version = isinstance(error, OtherVersionError)
     else:
         result.sizes.append(_describe_log(log))
         result.is_log_whole = log is not None and log.index.first_index == 1
@@ -88,6 +91,7 @@ def check_disk(disk: Disk) -> DirectoryCheck:
     pages = check_pages(disk)
     result.notes += pages.notes
     result.problems += [str(problem) for problem in pages.problems]
+    result.is_of_other_version |= any(isinstance(problem, OtherVersionError) for problem in pages.problems)
     for sizes in pages.checkpoints:
         result.sizes += _describe_tree(sizes)
     if not pages.problems:

@@ -12,7 +12,7 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
-from mynode.base.errors import CorruptionError, DataDirectoryError
+from mynode.base.errors import CorruptionError, DataDirectoryError, OtherVersionError
 from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.inspect.check import DirectoryCheck, check_disk
 from mynode.storage.data_directory import IDENTITY_FILE, DataDirectory
@@ -65,12 +65,14 @@ def _look(path: Path) -> tuple[str, DirectoryCheck]:
         with closing(DataDirectory.open_existing(path)) as directory:
             return str(directory.identity.node_id), check_disk(directory.disk)
     except CorruptionError as error:
-        return "N", DirectoryCheck(problems=[str(error)])
+        return "N", DirectoryCheck(problems=[str(error)], is_of_other_version=isinstance(error, OtherVersionError))
 
 
 def _explain(directory: Path, node: str, found: DirectoryCheck) -> list[str]:
     if not found.problems:
         return ["  sound: nothing to repair"]
+    if found.is_of_other_version:
+        return [*(f"  {problem}" for problem in found.problems), "  Do not repair it. Use the version that wrote it."]
     lines = [f"  damaged: {problem}" for problem in found.problems]
     is_tree_only = all(problem.startswith(FILE_NAME) for problem in found.problems)
     if found.is_log_whole and is_tree_only:

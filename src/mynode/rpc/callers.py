@@ -5,6 +5,7 @@ The password is checked once per connection. Later calls with the same credentia
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, TypeVar
 
 from grpclib.server import Stream
@@ -46,10 +47,10 @@ async def check_watcher(stream: Stream[Request, ProtoMessage], logins: Logins) -
     await in_trio(logins.log_in, _caller(stream), *read_credentials(_header(stream)))
 
 
-async def check_operator(stream: Stream[Request, ProtoMessage], logins: Logins) -> None:
-    """Raise an error unless the caller authenticates as an operator, with a password or a certificate."""
+async def check_operator(stream: Stream[Request, ProtoMessage], logins: Logins, *, needs_proof: bool = True) -> None:
+    """Raise an error unless the caller authenticates as an operator; with `needs_proof`, by password or certificate."""
     name, password = read_credentials(_header(stream))
-    await in_trio(logins.check_operator, _caller(stream), name, password)
+    await in_trio(partial(logins.check_operator, needs_proof=needs_proof), _caller(stream), name, password)
 
 
 def has_login(stream: Stream[Request, ProtoMessage]) -> bool:

@@ -83,17 +83,20 @@ class Guard:
         answer: Callable[[Stream[Request, ProtoMessage], Request], Awaitable[None]],
         *,
         for_operators: bool = False,
+        only_reads: bool = False,
     ) -> Handler:
         """A handler for `method`. It checks the proof, then calls `answer` with the first message.
 
-        With `for_operators`, it accepts the login of an operator instead.
+        With `for_operators`, it accepts the login of an operator instead. If the call `only_reads` what SQL shows too,
+        a node without a token accepts any client that SQL would accept as an operator.
         """
 
         async def check_and_answer(stream: Stream[Request, ProtoMessage]) -> None:
             try:
                 request = await first_message(stream)
-                if for_operators and PROOF not in (stream.metadata or {}) and has_login(stream):
-                    await check_operator(stream, self._logins)
+                is_like_sql = only_reads and self._token is None
+                if for_operators and PROOF not in (stream.metadata or {}) and (is_like_sql or has_login(stream)):
+                    await check_operator(stream, self._logins, needs_proof=not is_like_sql)
                     _trust(bounded(stream).connection)
                 else:
                     self._check(method, stream, request)

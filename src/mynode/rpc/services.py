@@ -39,6 +39,7 @@ from mynode.rpc.methods import (
     EXECUTE,
     GREET,
     LIST_MEMBERS,
+    MOVE_MEMBER,
     PEER_STREAM,
     PROMOTE_MEMBER,
     REMOVE_MEMBER,
@@ -129,8 +130,9 @@ class ClusterService:
             TRANSFER_LEADERSHIP.route: guarded(TRANSFER_LEADERSHIP, self._transfer_leadership),
             ADD_MEMBER.route: guarded(ADD_MEMBER, self._add_member),
             PROMOTE_MEMBER.route: guarded(PROMOTE_MEMBER, self._promote_member),
+            MOVE_MEMBER.route: guarded(MOVE_MEMBER, self._move_member),
             REMOVE_MEMBER.route: guarded(REMOVE_MEMBER, self._remove_member),
-            BACKUP.route: guarded(BACKUP, self._back_up),
+            BACKUP.route: guarded(BACKUP, self._back_up, only_reads=True),
         }
 
     async def _status(self, stream: Stream[v1.StatusRequest, ProtoMessage]) -> None:
@@ -164,6 +166,12 @@ class ClusterService:
         self, stream: Stream[v1.PromoteMemberRequest, ProtoMessage], request: v1.PromoteMemberRequest
     ) -> None:
         await self._change(stream, MembershipChange(ChangeKind.PROMOTE, request.node_id))
+
+    async def _move_member(
+        self, stream: Stream[v1.MoveMemberRequest, ProtoMessage], request: v1.MoveMemberRequest
+    ) -> None:
+        address = str(Address.parse(request.address))
+        await self._change(stream, MembershipChange(ChangeKind.MOVE, request.node_id, address))
 
     async def _remove_member(
         self, stream: Stream[v1.RemoveMemberRequest, ProtoMessage], request: v1.RemoveMemberRequest

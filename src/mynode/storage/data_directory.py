@@ -40,6 +40,8 @@ from mynode.storage.raft_log.format import encode_header, segment_name, segment_
 FORMAT_VERSION: Final = 2
 UNFINISHED: Final = "unfinished"
 """The folder in which a restore prepares data directories, until all are complete."""
+CLUSTER_FILE: Final = "cluster.toml"
+"""Marks the directory of a cluster on one machine, which contains the data directories of its nodes."""
 IDENTITY_FILE: Final = "identity"
 LOCK_FILE: Final = "lock"
 _LEASES_FILE: Final = "leases"
@@ -195,6 +197,9 @@ def read_identity(disk: Disk) -> Identity:
     lines = data.decode("ascii", "replace").split("\n")
     if lines[0] != _FIRST_LINE or len(lines) < 2 or not lines[1].startswith("format "):
         raise CorruptionError("the file does not identify a MyNode data directory", file=IDENTITY_FILE, offset=0)
+    content, has_checksum, checksum = data.rpartition(b"crc32c ")
+    if has_checksum and checksum != b"%08x\n" % google_crc32c.value(content):
+        raise CorruptionError("the checksum is wrong", file=IDENTITY_FILE, offset=0)
     if lines[1] != f"format {FORMAT_VERSION}":
         raise CorruptionError.of_other_version(lines[1].removeprefix("format "), FORMAT_VERSION, file=IDENTITY_FILE)
     try:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.base.errors import CorruptionError, InvariantViolation, MyNodeError
+from mynode.base.errors import CorruptionError, InvariantViolation, MyNodeError, OtherVersionError
 from mynode.base.pausing import TooLongError
 from mynode.base.remote_errors import RemoteError, error_from_wire
 
@@ -15,7 +15,7 @@ def classes(parent: type[MyNodeError]) -> list[type[MyNodeError]]:
     return [cls for cls in found if cls.__module__.startswith("mynode.base.")]
 
 
-IN_THIS_PROCESS = (CorruptionError, InvariantViolation, RemoteError, TooLongError)
+IN_THIS_PROCESS = (CorruptionError, OtherVersionError, InvariantViolation, RemoteError, TooLongError)
 
 
 @pytest.mark.parametrize("cls", [cls for cls in classes(MyNodeError) if cls not in IN_THIS_PROCESS])

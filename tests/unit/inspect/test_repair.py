@@ -119,6 +119,16 @@ def test_a_deleted_log_is_not_begun_anew(tmp_path: Path, capsys: pytest.CaptureF
     assert not list(tmp_path.glob("raft-*")), "neither made one"
 
 
+def test_files_of_a_later_version_are_not_called_damaged(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as later:
+        later.setattr("mynode.storage.raft_log.format.FORMAT_VERSION", 99)
+        write_node(tmp_path)
+    code, out = repair(tmp_path, capsys)
+    assert (code, "damaged:" in out, "Use the version that wrote it" in out) == (1, False, True)
+
+
 def test_a_damaged_identity_is_explained_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     write_node(tmp_path)
     flip(tmp_path / "identity", 30)
