@@ -81,7 +81,6 @@ async def test_a_backup_under_load_becomes_a_new_cluster(tmp_path: Path) -> None
 
 
 async def test_three_of_five_are_lost_for_good(tmp_path: Path) -> None:
-    """The drill of docs/operations.md."""
     old, new = tmp_path / "old", tmp_path / "new"
     old.mkdir()
     async with real_cluster(old) as cluster:
