@@ -96,11 +96,19 @@ async def open_embedded(directory: Path) -> AsyncIterator[EmbeddedTransport]:
             IDENTITY, {IDENTITY.node_id: ADDRESS}, files, timing=Timing(tick_ms=10), surroundings=Surroundings()
         )
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(node.run)
+            running = trio.CancelScope(shield=True)  # The node stops in order, even if the caller is cancelled.
+            nursery.start_soon(_run, node, running)
             try:
                 yield EmbeddedTransport(node, directory)
             finally:
-                with trio.move_on_after(STOP_TIMEOUT_S, shield=True):
-                    await node.front.stop()
-                    await node.errands.numbers.release_all()
-                nursery.cancel_scope.cancel()
+                try:
+                    with trio.move_on_after(STOP_TIMEOUT_S, shield=True):
+                        await node.front.stop()
+                        await node.errands.numbers.release_all()
+                finally:
+                    running.cancel()
+
+
+async def _run(node: Node, scope: trio.CancelScope) -> None:
+    with scope:
+        await node.run()

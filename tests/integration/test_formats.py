@@ -29,3 +29,31 @@ async def test_transactions_in_parts_wait_until_all_nodes_know_them(autojump_clo
         await client.execute(LARGE)
         assert await client.execute("SELECT count(*) FROM t") == [(8,)]
         nursery.cancel_scope.cancel()
+
+
+async def test_an_upgraded_cluster_uses_the_new_format_once_every_member_was_heard(
+    nursery, autojump_clock, monkeypatch
+):
+    monkeypatch.setattr("mynode.relation.catalog.mark_if_new", lambda _: None)  # as an older version would
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+
+    async def restart_without_node_3():
+        for node in list(cluster.nodes):
+            await cluster.crash(node)
+        client = SqlClient(await cluster.start(1))
+        await cluster.start(2)
+        await cluster.leader()
+        return client
+
+    await (await restart_without_node_3()).execute("CREATE TABLE t (id SERIAL)")
+    await trio.sleep(0.5)
+    client = await restart_without_node_3()
+    await client.execute("INSERT INTO t DEFAULT VALUES")
+    with pytest.raises(OperationRefusedError, match="newer version"):
+        await client.execute("NOTIFY a")
+    await cluster.start(3)
+    await trio.sleep(1)
+    await client.execute("NOTIFY a")
+    client = await restart_without_node_3()
+    await client.execute("SELECT 1")
+    await client.execute("NOTIFY a")

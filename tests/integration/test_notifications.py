@@ -1,13 +1,14 @@
 """LISTEN and NOTIFY across nodes, and what sessions can see of each other and do to each other."""
 
 import struct
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from functools import partial
 from random import Random
 
 import pytest
 import trio
 
+import mynode
 from mynode.base.errors import ConnectionFailedError, OperationRefusedError, QueryCanceledError
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterValueError
 from mynode.client.client import open_client
@@ -223,3 +224,12 @@ def test_who_may_signal_whom():
     assert eve.execute("SELECT pg_terminate_backend(2)") == [(True,)]
     with pytest.raises(InsufficientPrivilegeError):
         eve.execute("SELECT pg_terminate_backend(1)")
+
+
+def test_the_dbapi_receives_notifications(tmp_path):
+    with closing(mynode.connect(f"file:{tmp_path}")) as connection:
+        connection.cursor().execute("LISTEN a")
+        connection.cursor().execute("NOTIFY a, 'x'")
+        assert connection.notifications() == []
+        connection.commit()
+        assert [(each.channel, each.payload) for each in connection.notifications(timeout=None)] == [("a", "x")]

@@ -1,8 +1,11 @@
 """Sequences in a cluster: one order for all nodes, and no number twice."""
 
+from contextlib import closing
+
 import pytest
 import trio
 
+import mynode
 from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
@@ -118,3 +121,10 @@ def test_errands_between_nodes_are_checked():
     (too_many,) = encode_peer_messages([ErrandRequest(1, TakeNumbers(7, numbering, 2**40))])
     with pytest.raises(ProtocolViolationError):
         decode_peer_messages(b"\x91" + too_many)
+
+
+def test_an_embedded_database_goes_on_without_a_gap(tmp_path):
+    for expected in (1, 2):
+        with closing(mynode.connect(f"file:{tmp_path}", autocommit=True)) as connection:
+            connection.run("CREATE SEQUENCE IF NOT EXISTS s", ())
+            assert connection.run("SELECT nextval('s')", ()).rows == [(expected,)]

@@ -20,6 +20,7 @@
 | errands        | errands, results | sql_session, services (peers), | two for each session   | asked again later   |
 |                |                  | numbers                        | of the cluster         |                     |
 | numbers        | `NumberMessage`  | errands                        | one for each           | asked again later   |
+| formats        | nothing          |                                |                        |                     |
 | timekeeper     | nothing          |                                |                        |                     |
 | sweeper        | nothing          |                                |                        |                     |
 

@@ -18,6 +18,7 @@ from mynode.actors.alarms import Alarms
 from mynode.actors.checkpointer import CheckpointerActor
 from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
 from mynode.actors.errands import ErrandsActor
+from mynode.actors.formats import FormatsActor
 from mynode.actors.groups import GroupsActor
 from mynode.actors.health import Health
 from mynode.actors.hot_lane import HotLaneActor
@@ -99,7 +100,6 @@ from mynode.base.limits import (
     MAX_SESSIONS,
     PEER_INBOX_MESSAGES,
 )
-from mynode.base.versions import SIGNALS_FORMAT
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.view import ReadView
 from mynode.node.files import NodeFiles
@@ -305,12 +305,18 @@ class Node:
             all_read=self._all_read,
             alarms=self._alarms,
         )
+        self.formats = FormatsActor(
+            access=self._access,
+            peers=lambda: self.raft.membership.members.keys() - {self._identity.node_id},
+            heard=self._formats,
+            random=self._surroundings.random,
+        )
         self._engine.numbers.source = self.errands = ErrandsActor(
             self._identity.node_id,
             access=self._access,
             links=self._links,
             leader=self.raft.leader,
-            is_available=lambda: self._all_read(SIGNALS_FORMAT),
+            is_available=self.formats.all_upgraded,
             members=lambda: self.raft.membership.members,
             backends=self.standings.backends,
             now=self.clock.now,
@@ -428,6 +434,7 @@ class Node:
                 GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns, alarms=self._alarms).run
             )
             nursery.start_soon(self.errands.run)
+            nursery.start_soon(self.formats.run)
             nursery.start_soon(self.front.run)
             nursery.start_soon(self._ticker.run, self.raft.tick)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)
@@ -498,6 +505,7 @@ class Node:
             self.displaced.set()
             raise ShuttingDownError("the node is stopping: the cluster expects a different data directory")
         self._formats[sender] = hello.format
+        self.formats.wake()
         if hello.sender:
             introduced = PeerIntroduced(sender, hello.sender, self._links.agreed_address(sender))
             self._raft_inbox.post(introduced, leave=RAFT_RESERVED)

@@ -41,11 +41,9 @@ class Listener:
         self.has_ended = False
 
     def collect(self, channel: Channel) -> None:
-        """A LISTEN has run, perhaps in a transaction."""
-        is_first = not self._collected
+        """A LISTEN has run, perhaps in a transaction. The client learns that it listens, in case it had given up."""
         self._collect(self._collected | {channel})
-        if is_first:
-            self._pass_on(())
+        self._pass_on(())
 
     def _collect(self, channels: frozenset[Channel]) -> None:
         by_channel = self._listeners.by_channel
