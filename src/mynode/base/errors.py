@@ -12,7 +12,7 @@ Errors caused by a statement's text, types or data are in `sql_errors`. `remote_
 
 from __future__ import annotations
 
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from mynode.base.frozen import Frozen
 
@@ -56,6 +56,10 @@ class MyNodeError(Exception):
     sqlstate: str = "XX000"
     retryable: bool = False
     deterministic: bool = True
+    context: str | None = None
+    """The functions that were running, each with its line; the innermost comes first."""
+    notices: tuple[Any, ...] = ()
+    """The notices (`sql.plan.result.Notice`) that functions raised before the error."""
 
     def __init__(
         self,

@@ -16,6 +16,10 @@ MIB: Final = 1024 * KIB
 MAX_STATEMENT_BYTES: Final = 1 * MIB
 """The text of one statement, in UTF-8."""
 MAX_PARAMETERS: Final = 65_535
+MAX_CALL_DEPTH: Final = 400
+"""How deeply calls of user-defined functions and triggers can be nested."""
+MAX_NOTICE_CHARS: Final = 256 * KIB
+"""The notices that the functions of one statement send. Further ones are only counted."""
 MAX_NESTING: Final = 200
 """Depth of expressions, sub-queries and parentheses; far below Python's recursion limit. Chains of operators, UNIONs
 and joins are not nested."""

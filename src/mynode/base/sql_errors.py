@@ -512,3 +512,17 @@ class JsonNumberNotFoundError(JsonPathError):
 
 class JsonObjectNotFoundError(JsonPathError):
     sqlstate = "2203C"
+
+
+class DuplicateFunctionError(SqlError):
+    sqlstate = "42723"
+
+
+class InvalidFunctionDefinitionError(SqlError):
+    sqlstate = "42P13"
+
+
+class TriggeredDataChangeError(SqlError):
+    """A trigger or function has changed a row that the statement around it was about to change."""
+
+    sqlstate = "27000"

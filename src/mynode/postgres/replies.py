@@ -189,14 +189,14 @@ def error(found: ErrorInfo, *, severity: str = "ERROR", where: str | None = None
         where: the context, such as the line of a COPY.
     """
     subject = found.subject or ErrorSubject(schema=None)
-    return _report(
+    return b"".join(map(notice, found.notices)) + _report(
         b"E",
         {
             **_first_fields(severity, found.sqlstate, found.message),
             b"D": found.detail or None,
             b"H": found.hint or None,
             b"P": str(found.position) if found.position else None,
-            b"W": where,
+            b"W": "\n".join(filter(None, (found.context, where))) or None,
             b"s": subject.schema,
             b"t": subject.table,
             b"c": subject.column,
@@ -215,7 +215,9 @@ def notification(found: Notification) -> bytes:
 
 def notice(found: Notice) -> bytes:
     """`N`: a notice or a warning."""
-    return _report(b"N", {**_first_fields(found.severity, found.sqlstate, found.message), b"D": found.detail})
+    return _report(
+        b"N", {**_first_fields(found.severity, found.sqlstate, found.message), b"D": found.detail, b"H": found.hint}
+    )
 
 
 def _first_fields(severity: str, sqlstate: str, text: str) -> dict[bytes, str | None]:

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 import msgpack
 
-from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
+from mynode.base.sql_errors import DuplicateTableError, FeatureNotSupportedError, UndefinedObjectError
 from mynode.mvcc.garbage import note_garbage
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -46,6 +46,8 @@ from mynode.relation.keys import (
     changed_key,
     index_prefix,
     index_prefix_of_table,
+    routine_record_key,
+    routines_range,
     row_prefix,
     schema_record_key,
     schemas_range,
@@ -73,8 +75,9 @@ from mynode.relation.roles import (
     letters,
     with_grant,
 )
+from mynode.relation.routines import Routine, decode_routine, encode_routine
 from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
-from mynode.values.types import is_comparable
+from mynode.values.types import has_rows, is_comparable
 
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
@@ -87,7 +90,7 @@ _FIRST_ROLE_ID: Final = 16_384
 """Lower ids belong to roles that always exist."""
 _uncommitted_versions = count(-1, -1)
 
-Owned = TypeVar("Owned", Table, View, Sequence, Schema)
+Owned = TypeVar("Owned", Table, View, Sequence, Schema, Routine)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +104,7 @@ class Catalog:
         databases: all databases, by name.
         roles: all roles, by name.
         defaults: the stored defaults of settings.
+        routines: all functions and procedures, by id.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -113,6 +117,7 @@ class Catalog:
     databases: Mapping[str, Database] = field(default_factory=lambda: {FIRST_NAME: Database()})
     roles: Roles = field(default_factory=lambda: {role.name: role for role in ALWAYS})
     defaults: Defaults = field(default_factory=dict)
+    routines: Mapping[int, Routine] = field(default_factory=dict)
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -155,6 +160,7 @@ class Catalog:
             known,
             roles(source),
             defaults=decode_defaults(_records(source, DEFAULTS, DEFAULTS_END)),
+            routines=_routines(source, database),
         )
 
     def relations(self) -> Iterator[Table | View | Sequence]:
@@ -259,6 +265,11 @@ def _schemas(source: ReadView | Transaction, database: DatabaseId) -> dict[str, 
     return found
 
 
+def _routines(source: ReadView | Transaction, database: DatabaseId) -> dict[int, Routine]:
+    records = _records(source, *routines_range(database)).values()
+    return {routine.id: routine for routine in map(decode_routine, filter(None, records))}
+
+
 def _database(source: ReadView | Transaction, number: DatabaseId, name: str) -> Database:
     key = schema_record_key("", number)
     record = source.get(key) if isinstance(source, ReadView) else source.read_again(key)
@@ -338,6 +349,10 @@ def put_table(transaction: Transaction, table: Table) -> None:
     ordinals = {column.ordinal for key in keys for column in key}
     for ordinal in ordinals.union(() if table.primary_key is None else table.primary_key.columns):
         type_ = table.columns[ordinal].type
+        if has_rows(type_) and ordinal >= 0:
+            raise FeatureNotSupportedError(
+                "a key or an index cannot have a column of a composite type", hint="Index its entries: ((c).a)."
+            )
         if not is_comparable(type_):
             raise UndefinedObjectError(
                 f'data type {type_} has no default operator class for access method "btree"',
@@ -379,7 +394,9 @@ def put_view(transaction: Transaction, view: View, replaced: View | None) -> Non
         _need_temporary(transaction, view.schema)
         change_view(transaction, with_owner(transaction, view))
     else:
-        change_view(transaction, replace(view, owner=replaced.owner, grants=replaced.grants))
+        change_view(
+            transaction, replace(view, owner=replaced.owner, grants=replaced.grants, triggers=replaced.triggers)
+        )
 
 
 def change_view(transaction: Transaction, view: View) -> None:
@@ -550,7 +567,7 @@ def with_owner(transaction: Transaction, new: Owned) -> Owned:
     if owner is None:
         return new
     kind, schema = ("n", None) if isinstance(new, Schema) else ("r", new.schema)
-    kind = "S" if isinstance(new, Sequence) else kind
+    kind = "S" if isinstance(new, Sequence) else "f" if isinstance(new, Routine) else kind
     grants = new.grants
     for default in owner.defaults:
         if default.kind == kind and default.schema in (None, schema):
@@ -583,7 +600,7 @@ def put_database(transaction: Transaction, database: Database) -> None:
     mark_access_changed(transaction)
 
 
-def put_object(transaction: Transaction, changed: Table | View | Sequence | Schema | Database) -> None:
+def put_object(transaction: Transaction, changed: Table | View | Sequence | Schema | Database | Routine) -> None:
     """Write the record of an object; it replaces the one with the same name."""
     match changed:
         case Table():
@@ -596,6 +613,16 @@ def put_object(transaction: Transaction, changed: Table | View | Sequence | Sche
             put_schema(transaction, changed)
         case Database():
             put_database(transaction, changed)
+        case Routine():
+            _need_temporary(transaction, changed.schema)
+            transaction.put(routine_record_key(changed.id, transaction.database), encode_routine(changed))
+            mark_changed(transaction, changed.schema)
+
+
+def drop_routine(transaction: Transaction, routine: Routine) -> None:
+    """Delete the record of a function or procedure, and nothing else."""
+    transaction.delete(routine_record_key(routine.id, transaction.database))
+    mark_changed(transaction, routine.schema)
 
 
 def mark_access_changed(transaction: Transaction) -> None:

@@ -7,6 +7,7 @@
 | view        | format (3), name, columns (name, type as below), query (SQL text), uses; schema (default: public)    |
 | use         | name in the text, key now, columns (name in the text, slot)                                          |
 | type        | a map with name, oid, array_oid and labels for an enumerated type, otherwise its name as text        |
+|             | a composite type is a map with its name, oids and entries                                            |
 | schema      | format (3), id, name; types: name, type; not_null, default, checks (names and conditions);           |
 |             | id, base. A column can have such a domain. A record of `public` without a name means it was dropped |
 | database    | format (3); its owner and privileges                                                                 |
@@ -26,7 +27,8 @@
 
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
 default there are no grants, but everybody may use `public` and connect to databases. Everything except uses and key
-columns can have a comment. Primary keys and indexes can also have a constraint_comment.
+columns can have a comment. Primary keys and indexes can also have a constraint_comment. Tables and views can
+have triggers (`routines`).
 
 The options of a view are a comment before its query, because older nodes keep only the fields that they know.
 """
@@ -45,6 +47,7 @@ from mynode.mvcc.keyspace import DatabaseId
 from mynode.relation.names import PUBLIC, RelationKey, name_of, relation_key, schema_of
 from mynode.relation.records import decode_record, encode_record
 from mynode.relation.roles import SUPERUSER_ID, Grant
+from mynode.relation.routines import decode_triggers, encode_triggers
 from mynode.relation.schema import (
     FIRST_SCHEMA,
     Check,
@@ -80,7 +83,9 @@ from mynode.values.types import (
     Category,
     SqlType,
     array_of,
+    composite_type,
     enum_type,
+    is_composite,
     type_from_text,
 )
 
@@ -113,6 +118,7 @@ def encode_table(table: Table) -> bytes:
                 "comment": table.comment,
                 "schema": None if table.schema == PUBLIC else table.schema,
                 "on_commit": table.on_commit and table.on_commit.value,
+                "triggers": encode_triggers(table.triggers),
                 **_access(table),
             },
             required=("id", "columns", "slots"),
@@ -132,6 +138,8 @@ def encode_view(view: View) -> bytes:
     }
     if view.schema != PUBLIC:
         fields["schema"] = view.schema
+    if view.triggers:
+        fields["triggers"] = encode_triggers(view.triggers)
     encoded: bytes = msgpack.packb(_commented(fields, view) | _access(view))
     return encoded
 
@@ -166,6 +174,7 @@ def _decode(record: bytes) -> Table | View | Sequence:
             *(fields["name"], columns, query, uses, fields.get("comment"), fields.get("schema", PUBLIC)),
             **_decode_access(fields),
             options=tuple(options.split()),
+            triggers=decode_triggers(fields.get("triggers")),
         )
     return _decode_table(fields)
 
@@ -192,6 +201,7 @@ def _decode_table(fields: _Fields) -> Table:
         fields.get("schema", PUBLIC),
         **_decode_access(fields),
         on_commit=OnCommit(fields["on_commit"]) if "on_commit" in fields else None,
+        triggers=decode_triggers(fields.get("triggers")),
     )
 
 
@@ -220,6 +230,8 @@ def _encode_user_type(type_: UserType) -> _Fields:
     fields: _Fields = {"name": type_.name, "type": _encode_type(type_.type), "not_null": type_.not_null}
     if type_.owner != SUPERUSER_ID:
         fields["owner"] = type_.owner
+    if type_.attributes:
+        fields["attributes"] = [(each.name, _encode_type(each.type)) for each in type_.attributes]
     checks = [(check.name, check.condition) for check in type_.checks]
     more = {"id": type_.id, "base": type_.base and _encode_user_type(type_.base), "comment": type_.comment}
     return _without_defaults({**fields, "default": type_.default, "checks": checks, **more}, required=("name",))
@@ -228,7 +240,10 @@ def _encode_user_type(type_: UserType) -> _Fields:
 def _decode_user_type(fields: _Fields) -> UserType:
     checks = tuple(Check(*check) for check in fields.get("checks", ()))
     base = _decode_user_type(fields["base"]) if "base" in fields else None
-    found = UserType(**{**fields, "type": _decode_type(fields["type"]), "checks": checks, "base": base})
+    attributes = tuple(ViewColumn(name, _decode_type(type_)) for name, type_ in fields.get("attributes", ()))
+    found = UserType(
+        **{**fields, "attributes": attributes, "type": _decode_type(fields["type"]), "checks": checks, "base": base}
+    )
     if found.id is None and found.name != found.type.name:  # The first domains were stored without an oid.
         return replace(found, id=crc32(found.name.encode()) | 2**31)
     return found
@@ -359,6 +374,9 @@ def _encode_type(type_: SqlType) -> str | _Fields:
     if single.category is Category.ENUM:
         fields = {field: getattr(single, field) for field in ("name", "oid", "array_oid", "labels")}
         return {"enum": fields, "array": type_.element is not None}
+    if is_composite(single):
+        entries = [(name, _encode_type(entry)) for name, entry in single.fields]
+        return {"composite": (single.name, single.oid, single.array_oid, entries), "array": type_.element is not None}
     if type_.element is not None:
         return f"{_encode_type(type_.element)}[]"
     if type_.base is INTERVAL:
@@ -372,8 +390,12 @@ def _encode_type(type_: SqlType) -> str | _Fields:
 
 def _decode_type(text: str | _Fields) -> SqlType:
     if not isinstance(text, str):
-        enum = enum_type(**text["enum"])
-        return (array_of(enum) or enum) if text["array"] else enum
+        if "composite" in text:
+            name, oid, array_oid, entries = text["composite"]
+            own = composite_type(name, oid, array_oid, tuple((field, _decode_type(each)) for field, each in entries))
+        else:
+            own = enum_type(**text["enum"])
+        return (array_of(own) or own) if text["array"] else own
     name = text.removesuffix("[]")
     found = _TYPES.get(name) or type_from_text(name)
     if found is not None and name != text:

@@ -7,6 +7,7 @@
 |                                            | it, so they conflict with nothing           |
 | 01 "g" role id (8) database id (8)         | stored defaults of settings, `defaults`     |
 | 01 "l"                                     | empty; the mark of a new cluster, `defaults`|
+| 01 "f" id (4 bytes)                        | a function's record, `routines`             |
 | 01 "n"                                     | the next table or index id, msgpack integer |
 | 01 "p"                                     | empty; written by all changes of roles and  |
 |                                            | of privileges on schemas and databases      |
@@ -17,6 +18,7 @@
 |                                            | for keys see `names`                        |
 | 01 "b" name in UTF-8                       | the id of another database, msgpack integer |
 | 01 "d" database id (4) "c"                 | as 01 "c", for the tables of that database  |
+| 01 "d" database id (4) "f" id              | as 01 "f" id                                |
 | 01 "d" database id (4) "s" name            | as 01 "s" name                              |
 | 01 "d" database id (4) "t" key             | as 01 "t" key                               |
 | 02 table id (4 bytes) primary key          | the row, see `rows`                         |
@@ -111,6 +113,17 @@ def schemas_range(database: DatabaseId) -> tuple[bytes, bytes]:
 def schema_record_key(name: str, database: DatabaseId) -> bytes:
     """The key of the record of a schema."""
     return _names(database) + _SCHEMAS + name.encode()
+
+
+def routines_range(database: DatabaseId) -> tuple[bytes, bytes]:
+    """The half-open key range of a database's functions and procedures."""
+    prefix = _names(database)
+    return prefix + b"f", prefix + b"g"
+
+
+def routine_record_key(routine_id: int, database: DatabaseId) -> bytes:
+    """The key of the record of a function or procedure."""
+    return _names(database) + b"f" + routine_id.to_bytes(4)
 
 
 def row_prefix(table_id: int) -> bytes:

@@ -29,6 +29,7 @@ from msgspec.msgpack import Ext
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.decoded import Decoder, RowCache
+from mynode.relation.composites import converting, packed, unpacked
 from mynode.relation.schema import Table
 from mynode.values.packing import pack, unpack_value
 from mynode.values.sizes import estimated_bytes
@@ -98,6 +99,13 @@ def record_decoder(table: Table) -> RecordDecoder:
 
 def arranger(table: Table) -> Callable[[Row], Row] | None:
     """A function from the values by slot to the row; None if they are the same."""
+    arrange, unpack = _by_ordinal(table), converting(table, unpacked)
+    if arrange is None or unpack is None:
+        return arrange or unpack
+    return lambda values: unpack(arrange(values))
+
+
+def _by_ordinal(table: Table) -> Callable[[Row], Row] | None:
     slots = [column.slot for column in table.columns]
     pick: Callable[[Row], Row] = (
         itemgetter(*slots) if len(slots) > 1 else lambda values: tuple([values[slot] for slot in slots])
@@ -113,6 +121,11 @@ def arranger(table: Table) -> Callable[[Row], Row] | None:
 
 def record_encoder(table: Table) -> RecordEncoder:
     """A function from a row to its record, which has all slots of the table. It raises as `encode_record` does."""
+    encode, convert = _by_slot(table), converting(table, packed)
+    return encode if convert is None else lambda row: encode(convert(row))
+
+
+def _by_slot(table: Table) -> RecordEncoder:
     if _is_identity(table):
         return encode_record
     slots = [column.slot for column in table.columns]

@@ -11,6 +11,7 @@ letter:
 | w      | UPDATE     | tables, views    | U      | USAGE     | schemas, sequences  |
 | d      | DELETE     | tables, views    | C      | CREATE    | schemas, databases  |
 | D      | TRUNCATE   | tables, views    | c, T   | CONNECT, TEMPORARY | databases  |
+| X      | EXECUTE    | routines         |        |           |                     |
 
 A star after a letter means that the role may give this privilege to others.
 
@@ -44,6 +45,7 @@ PRIVILEGES: Final = {
     "D": "TRUNCATE",
     "x": "REFERENCES",
     "t": "TRIGGER",
+    "X": "EXECUTE",
     "U": "USAGE",
     "C": "CREATE",
     "T": "TEMPORARY",
@@ -55,6 +57,7 @@ OF_SEQUENCES: Final = "rwU"
 OF_SCHEMAS: Final = "UC"
 OF_DATABASES: Final = "CTc"
 SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, USAGE, CREATE, CONNECT, TEMPORARY = "rawdDxUCcT"
+EXECUTE: Final = "X"
 OWNERSHIP: Final = ""
 """Used instead of a privilege for actions that only the owner may take."""
 
@@ -159,6 +162,9 @@ class Identity(NamedTuple):
     role: str
     login_id: int | None = None
 
+
+DEFINER: Final = -1
+"""The `login_id` while a SECURITY DEFINER routine runs: `role` is its owner, of whom the user need not be a member."""
 
 FIRST_IDENTITY: Final = Identity(SUPERUSER, SUPERUSER, SUPERUSER)
 """The superuser's identity. No other object has these values, so it can be compared with `is`."""

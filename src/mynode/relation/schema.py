@@ -15,6 +15,7 @@ from mynode.base.frozen import Frozen
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, Grant
+from mynode.relation.routines import Trigger
 from mynode.values.types import SqlType, Value
 
 
@@ -266,6 +267,7 @@ class Table(Frozen):
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = ()
     on_commit: OnCommit | None = None
+    triggers: tuple[Trigger, ...] = ()
 
     @property
     def key(self) -> RelationKey:
@@ -331,6 +333,7 @@ class View(Frozen):
     schema: str = PUBLIC
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = ()
+    triggers: tuple[Trigger, ...] = ()
     options: tuple[str, ...] = ()
 
     @property
@@ -354,13 +357,14 @@ class View(Frozen):
 
 
 class UserType(Frozen):
-    """A type of a schema: an enumerated type, or a domain.
+    """A type of a schema: an enumerated type, a composite type, or a domain.
 
     Attributes:
-        type: the enumerated type itself, or the domain's underlying type.
+        type: the enumerated or composite type itself, or the domain's underlying type.
         not_null, default, checks: the rules of a domain. In conditions, VALUE stands for the value.
-        id: the oid of a domain, which is 0 until it is stored; None for an enumerated type.
+        id: the oid of a domain, which is 0 until it is stored; None for other types.
         base: a copy of the domain on which this one is based, if there is one.
+        attributes: those of a composite type, with their modifiers.
     """
 
     name: str
@@ -372,6 +376,7 @@ class UserType(Frozen):
     id: int | None = None
     base: UserType | None = None
     comment: str | None = None
+    attributes: tuple[ViewColumn, ...] = ()
 
     @property
     def is_domain(self) -> bool:

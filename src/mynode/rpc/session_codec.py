@@ -270,12 +270,12 @@ def encode_reply(reply: StatementReply) -> bytes:
 def _counts(completion: Completion) -> tuple[object, ...]:
     counts = (completion.tag, completion.rows_affected)
     if completion.notices:
-        return (*counts, completion.runs, [astuple(notice) for notice in completion.notices])
+        return (*counts, completion.runs, [notice.packed() for notice in completion.notices])
     return counts if completion.runs == 1 else (*counts, completion.runs)
 
 
 def _error_parts(error: ErrorInfo) -> tuple[object, ...]:
-    parts = (error.sqlstate, error.message, error.position, error.hint, error.detail, error.retryable)
+    parts = (error.sqlstate, error.message, error.position, error.hint, error.full_detail, error.retryable)
     return parts if error.subject is None else (*parts, astuple(error.subject))
 
 

@@ -122,13 +122,21 @@ class ErrorInfo(Frozen):
     detail: str | None
     retryable: bool
     subject: ErrorSubject | None = None
+    context: str | None = None
+    notices: tuple[Notice, ...] = ()
+
+    @property
+    def full_detail(self) -> str | None:
+        """The detail and the context, for protocols that have no field for the context."""
+        return "\n".join(filter(None, (self.detail, self.context))) or None
 
     @classmethod
     def of(cls, error: MyNodeError, *, retryable: bool | None = None) -> ErrorInfo:
         """Describe `error` for a client. If `retryable` is None, the error's class decides."""
         if retryable is None:
             retryable = error.retryable
-        return cls(error.sqlstate, error.message, error.position, error.hint, error.detail, retryable, error.subject)
+        texts = error.sqlstate, error.message, error.position, error.hint, error.detail
+        return cls(*texts, retryable, error.subject, error.context, error.notices)
 
     def to_error(self) -> MyNodeError:
         """The error as an exception, of the class for its SQLSTATE."""
@@ -137,7 +145,7 @@ class ErrorInfo(Frozen):
             self.message,
             position=self.position,
             hint=self.hint,
-            detail=self.detail,
+            detail=self.full_detail,
             subject=self.subject,
         )
 

@@ -84,6 +84,8 @@ class Autocommit:
     def read(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
         view = yield from open_view(OpenFreshView())
+        if as_of(parsed) is None and self._runner.calls_writer(request, parsed, view):
+            return (yield from self.write(request, parsed))
         now = self._runner.now()
         if (when := as_of(parsed)) is not None:
             newest, view = view, view_as_of(view, when, now)

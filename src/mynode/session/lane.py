@@ -318,6 +318,8 @@ class Lane:
         use_identity(who)
         use_search_path(read_path(DEFAULT_PATH, who.role))
         prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        if prepared.uses_routines:
+            return None
         batch.tables[request.session_id] = prepared.table_ids
         last_numbers = batch.numbers[request.session_id] = {}
         context = ExecutionContext(

@@ -99,7 +99,7 @@ class Runner:
         if block.deferral.has_notes:
             transaction = yield from self.opened(block)
             try:
-                self._engine.check_deferred(transaction, block.deferral)
+                self._engine.check_deferred(self._context(transaction, (), block.now), block.deferral)
             except SqlError as error:
                 hide_unreadable_rows(error, self._engine.catalog(transaction))
                 raise
@@ -306,6 +306,13 @@ class Runner:
         context = self._context(transaction, request.parameters, now)
         return Cursor(prepared.run(context), prepared.columns, context.memory)
 
+    def calls_writer(self, request: StatementRequest, parsed: ParsedStatement, view: ReadView) -> bool:
+        """Whether a query calls a user-defined function that can write. Raises its `SqlError`."""
+        transaction = self.transaction(view, record_reads=False)
+        if not self._engine.catalog(transaction).routines or self.standing.state.settings.is_read_only:
+            return False
+        return not self._prepared(request, parsed, transaction).is_read_only
+
     def has_known_columns(self, request: StatementRequest, parsed: ParsedStatement, view: ReadView) -> bool:
         """Whether the statement still returns the columns that the client expects, if it expects any."""
         if request.known_columns:
@@ -377,6 +384,7 @@ class Runner:
             retryable: whether the client can send this statement again. In a transaction it cannot: the transaction has
                 failed, or has ended.
         """
+        error.notices = self.standing.state.settings.wanted(error.notices)
         info = ErrorInfo.of(error, retryable=retryable)
         return Emit(self.last_reply(request, request.floor if version is None else version, error=info))
 

@@ -152,5 +152,7 @@ class Shortcut:
             case _:
                 raise NeedsSessionError("the statement is neither a plain query nor a change of rows")
         prepared = self._engine.prepare(parsed, self.transaction, request.parameters, request.parameter_types)
+        if prepared.uses_routines:
+            raise NeedsSessionError("the statement runs functions or triggers")
         check_columns(request.known_columns or prepared.columns, prepared.columns)
         return prepared

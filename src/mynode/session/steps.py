@@ -21,7 +21,7 @@ from mynode.base.limits import (
     WRITES_PART_BYTES,
 )
 from mynode.base.pausing import pause_if_due
-from mynode.base.remote_errors import error_from_wire
+from mynode.base.remote_errors import RemoteError, error_from_wire
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.machine.commands import Command, PartCommand, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome, Refused
@@ -225,13 +225,17 @@ def decode_result(result: bytes) -> WriteResult | MyNodeError:
             return WriteResult(_completion(tag, counts), columns, list(map(decode_record, records)))
         case [sqlstate, message, position, hint, detail, *subject]:
             about = ErrorSubject(*subject[0]) if subject else None
-            return error_from_wire(sqlstate, message, position=position, hint=hint, detail=detail, subject=about)
+            error = error_from_wire(sqlstate, message, position=position, hint=hint, detail=detail, subject=about)
+            if isinstance(error, SqlError):
+                return error
+            # RAISE can give any code to an error, also one that means a bug or a stopping node.
+            return RemoteError(message, sqlstate=sqlstate, position=position, hint=hint, detail=detail, subject=about)
         case other:
             raise AssertionError(f"an outcome of {len(other)} elements")
 
 
-def _packable(notices: tuple[Notice, ...]) -> tuple[list[tuple[object, ...]], ...]:
-    return ([astuple(notice) for notice in notices],) if notices else ()
+def _packable(notices: tuple[Notice, ...]) -> tuple[list[tuple[str | None, ...]], ...]:
+    return ([notice.packed() for notice in notices],) if notices else ()
 
 
 def _completion(tag: str, counts: int | tuple[int, int] | tuple[int, int, list[list[str]]]) -> Completion:

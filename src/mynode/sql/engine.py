@@ -35,7 +35,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
-from mynode.base.invariant import invariant
+from mynode.base.invariant import invariant, unreachable
 from mynode.base.limits import KEPT_CATALOGS, PLAN_CACHE_ENTRIES
 from mynode.base.pausing import with_pauses
 from mynode.base.recently_used import RecentlyUsed
@@ -49,9 +49,11 @@ from mynode.relation.counters import NumberPool
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalog
 from mynode.relation.roles import FIRST_IDENTITY, identity
+from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
 from mynode.sql import plan
+from mynode.sql.binding.late import CALLED, routines
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import (
     Convert,
@@ -131,6 +133,7 @@ class SqlEngine:
         self._planned: RecentlyUsed[_PlannedKey, _Planned] = RecentlyUsed(plan_cache_entries)
         self._similar: RecentlyUsed[str, _FirstOfShape | Opening | None] = RecentlyUsed(plan_cache_entries)
         self._catalogs: dict[DatabaseId, KnownCatalog] = {}
+        self._changed: tuple[object, Catalog] | None = None
         self.numbers = NumberPool()
 
     # --- the steps ----------------------------------------------------------------------------------------------------
@@ -240,7 +243,7 @@ class SqlEngine:
         planned = self._planned.get(key)
         if planned is None or not planned.sizes.still_hold(tree):
             count_rows = row_counter(tree) if self._counts_rows else None
-            planned = _plan(parsed, catalog, declared, count_rows, self._without_rule)
+            planned = _plan(parsed, catalog, ParameterTypes(declared), count_rows, self._without_rule)
             self._planned.put(key, len(parsed.text), planned)
         planned.needs.check(catalog)
         return planned
@@ -285,11 +288,14 @@ class SqlEngine:
             error.position = None  # It is a position in the text of PREPARE, not of EXECUTE.
             raise
         unused = (declared[number] for number in range(len(used) + 1, len(declared) + 1))
+        context.load_catalog = self.catalog
         compute = called_with(call, [*used, *unused], python_types(context.parameters))
         return compute(context)[: len(used)]
 
-    def check_deferred(self, transaction: Transaction, deferral: Deferral) -> None:
-        """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.check`."""
+    def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> None:
+        """Fire the deferred triggers, which can write, and check the deferred constraints. Raises `SqlError`."""
+        transaction, context.load_catalog = context.transaction, self.catalog
+        deferral.fire_triggers(context, at_end=True)
         deferral.check(transaction, self.catalog(transaction), at_end=True)
 
     # --- the catalog --------------------------------------------------------------------------------------------------
@@ -299,7 +305,10 @@ class SqlEngine:
         database = FIRST_DATABASE
         if isinstance(source, Transaction):
             if changes_catalog(source):
-                return Catalog.load(source)
+                state = source.database, source.view.version, source.writes.in_range(CATALOG, CATALOG_END)
+                if self._changed is None or self._changed[0] != state:
+                    self._changed = state, Catalog.load(source)
+                return self._changed[1]
             database, source = source.database, source.view
         known = self._catalogs.get(database)
         if known is None:
@@ -362,7 +371,11 @@ class _FirstOfShape(Frozen):
 
 
 def _parse(text: str) -> ParsedStatement:
-    tree = parse(text)
+    return parsed_from(text, parse(text))
+
+
+def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:
+    """The statement with this text and syntax tree."""
     control = tree if isinstance(tree, TransactionControl | SessionControl) else None
     return ParsedStatement(text, tree, _is_read_only(tree) and not calls_sequence(text, tree), control)
 
@@ -387,8 +400,9 @@ class _Planned(Frozen):
         sizes: the row counts for which the optimizer chose the plan.
         needs_literals: whether the plan can be better with literals instead of the parameters.
         needs: the privileges that it needs.
-        insert_all: see `Builder.insert_all`.
-        writes: whether one of its views calls `nextval` or `setval`.
+        insert_all, uses_routines: see `Builder`.
+        writes: whether it calls a function that can write.
+        column_types: for a statement inside a routine, the types of `columns`.
     """
 
     columns: tuple[ColumnInfo, ...]
@@ -400,7 +414,9 @@ class _Planned(Frozen):
     needs: Needs
     execute: Execute
     insert_all: Callable[[], Callable[[Sequence[Row]], Execute] | None]
+    uses_routines: bool
     writes: bool
+    column_types: tuple[SqlType, ...]
 
 
 def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes], _Planned]) -> _Planned:
@@ -428,25 +444,32 @@ def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes
 def _plan(
     parsed: ParsedStatement,
     catalog: Catalog,
-    declared: DeclaredTypes,
+    parameters: ParameterTypes,
     count_rows: CountRows | None,
     without_rule: Rule | None,
 ) -> _Planned:
-    parameters = ParameterTypes(declared)
     tables = TableNames(catalog)
+    calls: list[tuple[Routine, ast.FunctionCall]] = []
+    token = CALLED.set(calls)
     try:
         node = optimize(Planner(tables, parameters).statement(parsed.ast), count_rows, without_rule)
-        builder = Builder(tables.used.values())
+        builder = Builder(tables.used.values(), [routine for routine, _ in calls])
         execute = builder.statement(node)
+        if catalog.routines and isinstance(node, plan.SchemaPlan):
+            execute = routines.with_dependents(execute, node, parsed.ast)
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices))
         execute = with_dependents(execute, parsed.ast, node, catalog)
+        if builder.uses_routines:
+            execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     except UndefinedColumnError as error:
         if error.hint is None and error.position and parsed.text[error.position - 1] == '"':
             error.hint = "Double quotes are for names. Write text in single quotes."
         raise
+    finally:
+        CALLED.reset(token)
     database = catalog.database
     views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
     sizes = TableSizes(tables.used.values(), count_rows)
@@ -457,7 +480,10 @@ def _plan(
     return _Planned(
         *(_result_columns(node), parameters.types(), used, views, sizes, needs_literals, needs, execute),
         insert_all=cache(partial(builder.insert_all, node)),
-        writes=any(map(_calls_sequence, tables.used_views.values())),
+        uses_routines=builder.uses_routines,
+        writes=any(routine.volatility == "v" for routine, _ in calls)
+        or any(map(_calls_sequence, tables.used_views.values())),
+        column_types=tuple(column.type for column in _plan_columns(node)) if parameters.variables else (),
     )
 
 
@@ -465,9 +491,21 @@ def _calls_sequence(view: View) -> bool:
     return "val" in view.query.lower() and calls_sequence(view.query, parse_stored_query(view.query))
 
 
+def nested(
+    parsed: ParsedStatement, parameters: ParameterTypes, context: ExecutionContext
+) -> tuple[PreparedStatement, tuple[SqlType, ...]]:
+    """A statement inside a routine, and the types of its columns. Its parameters have their types already."""
+    source = context.transaction
+    with _errors_depend_on_catalog(source):
+        planned = _plan(parsed, context.unrecorded_catalog(), parameters, row_counter(_tree_of(source)), None)
+    load_catalog = context.load_catalog or unreachable("a catalog was loaded")
+    return PreparedStatement(planned, tuple, (), load_catalog, is_read_only=parsed.is_read_only), planned.column_types
+
+
 def _with_notices(execute: Execute, notices: tuple[Notice, ...]) -> Execute:
     def run(context: ExecutionContext) -> Execution:
-        return replace((yield from execute(context)), notices=notices)
+        completion = yield from execute(context)
+        return replace(completion, notices=notices + completion.notices)
 
     return run
 
@@ -477,14 +515,25 @@ def _result_columns(node: plan.Plan) -> tuple[ColumnInfo, ...]:
         case plan.Select():
             types = types_of_columns(node.input)
             return tuple(map(ColumnInfo.of, (column.name for column in node.input.columns), types))
-        case plan.Insert() | plan.Update() | plan.Delete():
-            return () if node.returning is None else _column_infos(node.returning.columns)
         case plan.WithChanges(statement=statement):
             return _result_columns(statement)
         case plan.Explain(options=options):
             return (ColumnInfo("QUERY PLAN", (JSON if options.format is ExplainFormat.JSON else TEXT).name),)
         case plan.ShowTables():
             return (ColumnInfo("table_name", TEXT.name),)
+    return _column_infos(_plan_columns(node))
+
+
+def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
+    match node:
+        case plan.Select():
+            return node.input.columns
+        case plan.Insert() | plan.Update() | plan.Delete() if node.returning is not None:
+            return node.returning.columns
+        case plan.WithChanges(statement=statement):
+            return _plan_columns(statement)
+        case plan.Compiled():
+            return node.columns
     return ()
 
 
@@ -505,6 +554,7 @@ class PreparedStatement:
         sizes: the row counts for which the optimizer chose the plan.
         needs_literals: whether the plan can be better with literals instead of the parameters.
         table_ids: the ids of the tables that it uses.
+        uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
     """
 
     __slots__ = (
@@ -521,6 +571,7 @@ class PreparedStatement:
         "needs_literals",
         "sizes",
         "table_ids",
+        "uses_routines",
     )
 
     def __init__(
@@ -534,6 +585,7 @@ class PreparedStatement:
     ) -> None:
         self.columns = planned.columns
         self.is_read_only = is_read_only and not planned.writes
+        self.uses_routines = planned.uses_routines
         self.needs = planned.needs
         self.sizes = planned.sizes
         self.needs_literals = planned.needs_literals

@@ -99,6 +99,7 @@ from mynode.values.types import (
     Category,
     SqlType,
     Value,
+    has_rows,
 )
 
 Converter: TypeAlias = Callable[..., Value]
@@ -339,16 +340,16 @@ def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None
     cast = _BY_TYPES.get((RECORD if source.fields else source, target))
     if cast is None and source.element is not None and target.element is not None:
         cast = _between_arrays(source, target)
-    if cast is None and Category.ENUM in (source.category, target.category):
+    if cast is None and (Category.ENUM in (source.category, target.category) or has_rows(source) or has_rows(target)):
         cast = _of_enum(source, target)
     return cast if cast is not None and cast.level <= level else None
 
 
 @lru_cache(1_024)
 def _of_enum(source: SqlType, target: SqlType) -> Cast | None:
-    """The cast between an enumerated type and a text."""
+    """The cast between a text and an enumerated type, a row type or an array of rows."""
     if target in TEXTS:
-        return Cast(source, target, CastLevel.ASSIGNMENT, _TO_TEXTS.get(target, str))
+        return Cast(source, target, CastLevel.ASSIGNMENT, _TO_TEXTS.get(target, format_text))
     return Cast(source, target, CastLevel.EXPLICIT, partial(parse_text, target=target)) if source in TEXTS else None
 
 

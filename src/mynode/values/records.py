@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import InvalidTextRepresentationError
 from mynode.values.portions import joined
 
 _NOT_PLAIN: Final = re.compile(r'[\s,()"\\]')
@@ -54,3 +55,31 @@ def format_record(record: Record, format_value: Callable[[Any], str]) -> str:
         return f'"{escaped}"'
 
     return f"({joined(map(shown, with_pauses(record.values)), ',')})"
+
+
+_ENTRY_PIECE: Final = re.compile(r"""\\(?s:.)|""|[",)]|[^\\",)]{1,10000}""")
+
+
+def split_record(text: str, count: int) -> list[str | None]:
+    """The texts of the `count` entries in a text form. Raises `InvalidTextRepresentationError`."""
+    body = text.strip()
+    entries: list[str | None] = []
+    pieces: list[str] = []
+    is_quoted, end = False, 0
+    for match in with_pauses(_ENTRY_PIECE.finditer(body, 1) if body.startswith("(") else ()):
+        piece = match[0]
+        if piece in (",", ")") and not is_quoted:
+            entries.append(joined(pieces, "") if pieces else None)
+            pieces = []
+            if piece == ")":
+                end = match.end()
+                break
+        elif piece[0] == '"':
+            pieces.append('"' if piece == '""' and is_quoted else "")
+            is_quoted ^= piece == '"'
+        else:
+            pieces.append(piece.removeprefix("\\"))
+    if end and end == len(body) and len(entries) == count:
+        return entries
+    detail = f"Too {'few' if len(entries) < count else 'many'} columns." if end == len(body) > 0 else None
+    raise InvalidTextRepresentationError(f'malformed record literal: "{text[:60]}"', detail=detail)

@@ -15,7 +15,6 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
-    FeatureNotSupportedError,
     InvalidTextRepresentationError,
     NumericOutOfRangeError,
     SqlError,
@@ -32,7 +31,7 @@ from mynode.values.json_paths import parse_path
 from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import portions, strip
 from mynode.values.reals import exact, to_real
-from mynode.values.records import Record, format_record
+from mynode.values.records import Record, format_record, split_record
 from mynode.values.styles import styles
 from mynode.values.types import (
     BIGINT,
@@ -119,7 +118,9 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
         raise InvalidTextRepresentationError(f'invalid input value for enum {target}: "{shortened(text)}"')
     if parse is None:
         if target.fields:
-            raise FeatureNotSupportedError("row values cannot be read from text", hint="Use ROW(a, b).")
+            entries = zip(split_record(text, len(target.fields)), target.fields, strict=True)
+            values = [None if entry is None else parse_text(entry, type_, now) for entry, (_, type_) in entries]
+            return Record(tuple(name for name, _ in target.fields), tuple(values))
         return text if target.element is None else _parse_array(text, target, now)
     if len(text) > _MOST_CHARS and target not in _OF_ANY_LENGTH:
         text = strip(text, _SPACES)

@@ -278,6 +278,11 @@ def record_of(fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
     return replace(RECORD, fields=fields)
 
 
+def is_composite(type_: SqlType) -> bool:
+    """Whether this is a row type from CREATE TYPE, which has a name and an oid of its own."""
+    return bool(type_.fields) and type_.oid != RECORD.oid
+
+
 def has_rows(type_: SqlType) -> bool:
     """Whether this is a row type or an array of rows."""
     return bool((type_.element or type_).fields)
@@ -286,7 +291,11 @@ def has_rows(type_: SqlType) -> bool:
 def is_stored(type_: SqlType) -> bool:
     """Whether columns of tables can have the type."""
     single = type_.element or type_
-    return single.category is Category.ENUM or (single.base in STORED_TYPES and type_ not in VECTORS)
+    return (
+        single.category is Category.ENUM
+        or is_composite(single)
+        or (single.base in STORED_TYPES and type_ not in VECTORS)
+    )
 
 
 def is_comparable(type_: SqlType) -> bool:
@@ -451,17 +460,23 @@ TEXT_ARRAY: Final = _ARRAYS[TEXT]
 _BY_OID.update({array.oid: array for array in ARRAYS})
 
 
-_ENUMS: Final[WeakValueDictionary[tuple[str, int, tuple[str, ...]], SqlType]] = WeakValueDictionary()
-"""All enumerated types in use and their arrays, so that there is only one object for each."""
+_ENUMS: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()
+"""All enumerated and composite types in use and their arrays, so that there is only one object for each."""
 
 
 def _only_one(enum: SqlType) -> SqlType:
-    return _ENUMS.setdefault((enum.name, enum.oid, (enum.element or enum).labels), enum)
+    single = enum.element or enum
+    return _ENUMS.setdefault((enum.name, enum.oid, single.labels, single.fields), enum)
 
 
 def enum_type(name: str, oid: int, array_oid: int, labels: tuple[str, ...]) -> SqlType:
     """An enumerated type. The same arguments return the same object."""
     return _only_one(SqlType(name, oid, array_oid, 4, Category.ENUM, labels=labels))
+
+
+def composite_type(name: str, oid: int, array_oid: int, fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
+    """A composite type. The same arguments return the same object. Raises as `record_of` does."""
+    return _only_one(replace(record_of(fields), name=name, oid=oid, array_oid=array_oid))
 
 
 def type_of_oid(oid: int) -> SqlType | None:
@@ -473,7 +488,7 @@ def array_of(element: SqlType) -> SqlType | None:
     """The array type for this element type, if there is one. The number of dimensions is not part of the type."""
     if element.element is not None:
         return element
-    if element.category is Category.ENUM:
+    if element.category is Category.ENUM or is_composite(element):
         return _only_one(_array_of(element))
     if element.fields:
         return _array_of_rows(element)

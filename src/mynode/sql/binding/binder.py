@@ -27,9 +27,10 @@ from mynode.sql.binding.aggregate_calls import aggregate_call, check_plain_call,
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.domains import in_domain
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
-from mynode.sql.binding.names import domain_named, resolve_type
+from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.ordered_sets import ordered_set
 from mynode.sql.binding.parameters import ParameterTypes
@@ -266,6 +267,10 @@ class Binder:
     # --- one method for each kind of node -----------------------------------------------------------------------------
 
     def _column(self, node: ast.ColumnReference) -> Expression:
+        if self._parameters.variables is not None:
+            variable = self._parameters.variables(node, self._has_column(node))
+            if variable is not None:
+                return variable
         found: Expression | None = self._find_column(node)
         if found is None and node.column == "tableoid" and (oid := self._scope.table_oid(node.table)):
             return Constant(oid, OID)
@@ -274,6 +279,10 @@ class Binder:
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
+
+    def _has_column(self, node: ast.ColumnReference) -> bool:
+        found = self._scope.find(node.table, node.column, node.position)
+        return found is not None or (self._outer is not None and self._outer._has_column(node))
 
     def _whole_row(self, table: str, position: int, *, as_written: bool = False) -> Expression | None:
         """The named table's row as one value; None if there is no such table. It is NULL in an unmatched outer join
@@ -469,6 +478,10 @@ class Binder:
         return element_or_slice(self._calls, self.bind(node.array), node, bounds)
 
     def _call(self, node: ast.FunctionCall) -> Expression:
+        if _may_be_routine(node):
+            check_plain_call(node)
+            call = routines.bind_call(node, self, self._calls, in_from=False)
+            return self._each_row(call, node.position) if call.function.columns else call
         node = in_order(node)
         if node.within_group or node.name in ORDERED_SETS:
             return ordered_set(self, self._calls, node)
@@ -499,6 +512,8 @@ class Binder:
 
     def plain_call(self, node: ast.FunctionCall) -> Call:
         """The call of a function that is not an aggregate. It can also return rows."""
+        if _may_be_routine(node):
+            return routines.bind_call(node, self, self._calls, in_from=True)
         node = in_order(node)
         bound = [self.bind(argument) for argument in node.arguments]
         return self._calls.function(node.name, bound, _positions(node.arguments), node.position)
@@ -612,6 +627,14 @@ class Binder:
 def check_condition(scope: Scope, node: ast.Expression, ids: ColumnIds) -> Expression:
     """The condition of a CHECK constraint. Raises `SqlError`."""
     return Binder(scope, ParameterTypes({}), ids, "check constraints").condition(node, "CHECK")
+
+
+def _may_be_routine(node: ast.FunctionCall) -> bool:
+    """Whether a user-defined function is among the candidates for the call."""
+    if node.schema is not None or node.variadic:
+        return True
+    catalog = current_catalog()
+    return bool(catalog.routines) and routines.is_visible(node.name, catalog)
 
 
 def _positions(nodes: Iterable[ast.Expression]) -> list[int]:

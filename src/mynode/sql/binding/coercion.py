@@ -11,6 +11,7 @@ from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.conversions import cast_function, is_same_value, restricting_function
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.datetime_texts import names_now
@@ -68,12 +69,30 @@ def _converted(
         expression, level = Constant(text, TEXT), CastLevel.EXPLICIT  # 'today' must be converted when the plan runs
     if isinstance(expression, Constant) and expression.value is None:
         return Constant(None, target)
+    if (
+        isinstance(expression, Call)
+        and expression.function.name == ROW
+        and len(expression.arguments) == len(target.fields)
+    ):
+        return _as_row(expression, target, level, parameters)
     cast = find_cast(expression.type, target, level)
     if cast is None:
         return None
     if level is CastLevel.IMPLICIT and is_same_value(cast) and isinstance(expression, ColumnValue | OuterValue):
         return replace(expression, column=replace(expression.column, type=target))
     return _call_or_constant(cast_function(cast), expression)
+
+
+def _as_row(row: Call, target: SqlType, level: CastLevel, parameters: ParameterTypes) -> Expression | None:
+    """`ROW(...)` with each entry converted. Its quoted constants and parameters have become TEXT, but fit any type."""
+    entries = []
+    for entry, (_, type_) in zip(row.arguments, target.fields, strict=True):
+        is_open = isinstance(entry, Constant | ParameterValue) and entry.type is TEXT
+        converted = _converted(entry, type_, CastLevel.EXPLICIT if is_open else level, parameters)
+        if converted is None:
+            return None
+        entries.append(converted)
+    return Call(row_function(target), tuple(entries))
 
 
 def _call_or_constant(function: Function, expression: Expression) -> Expression:

@@ -19,12 +19,13 @@ from typing import Final, NamedTuple
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
-from mynode.relation.names import RelationKey, name_of, relation_key
+from mynode.relation.names import RelationKey, name_of, relation_key, search_path
 from mynode.sql.binding.names import domain_named, resolve_type, schema_of_enum, visible_relation, visible_type
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.object_names import read_name
+from mynode.sql.functions.registry import is_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
@@ -457,13 +458,17 @@ class ExpressionPrinter:
 
     def call(self, node: ast.FunctionCall) -> str:
         """A call of a function or an aggregate."""
-        special = self._call_with_words(node)
+        special = None if node.schema else self._call_with_words(node)
         if special is not None:
             return special
         arguments = [self._argument(node, ordinal) for ordinal in range(len(node.arguments))]
         for ordinal, name in enumerate(node.names, len(arguments) - len(node.names)):
             arguments[ordinal] = f"{quote_identifier(name)} => {arguments[ordinal]}"
         name = node.name.upper() if node.name in _KEYWORD_CALLS else quote_identifier(node.name)
+        if node.schema is not None and (node.schema not in search_path() or is_function(node.name)):
+            name = f"{quote_identifier(node.schema)}.{name}"
+        if node.variadic:
+            arguments[-1] = f"VARIADIC {arguments[-1]}"
         text = f"{name}({'DISTINCT ' * node.distinct}{'*' if node.star else ', '.join(arguments)}"
         if node.order_by:
             text += f"{') WITHIN GROUP (' if node.within_group else ' '}ORDER BY {self.order(node.order_by)}"
@@ -476,6 +481,8 @@ class ExpressionPrinter:
         argument, bound = node.arguments[ordinal], self.notes.bound(node)
         if argument is relation_argument(node) and isinstance(argument, ast.StringLiteral):
             return _relation_text(argument.value)
+        if node.schema is not None:
+            return self.value(argument).text
         if node.name in _KEYWORD_CALLS:
             return self.value(argument, "=" if node.name == "nullif" else "").text
         if isinstance(bound, Call) and bound.function.name == node.name and not node.names:

@@ -22,6 +22,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
+from mynode.relation.routines import Routine
 from mynode.relation.schema import Check, Column, Index, Schema, Table, UserType, View
 from mynode.sql.binding.names import shown
 from mynode.sql.functions.object_names import read_name
@@ -37,6 +38,7 @@ class Kind(Enum):
 
     RELATION = "relation"
     TYPE = "type"
+    FUNCTION = "function"
 
 
 class Name(NamedTuple):
@@ -64,8 +66,15 @@ def exists(name: Name, catalog: Catalog) -> bool:
     """Whether the catalog has the object."""
     if name.kind is Kind.RELATION:
         return catalog.has_relation(name.key)
+    if name.kind is Kind.FUNCTION:
+        return bool(functions_named(name, catalog))
     schema = catalog.schemas.get(name.schema)
     return name.key in catalog.tables or (schema is not None and any(each.name == name.name for each in schema.types))
+
+
+def functions_named(name: Name, catalog: Catalog) -> list[Routine]:
+    """The functions with this name. Only the types of a call's arguments tell which of them it means."""
+    return [each for each in catalog.routines.values() if name == Name(Kind.FUNCTION, each.schema, each.name)]
 
 
 def described(name: Name, catalog: Catalog) -> str:
@@ -88,6 +97,8 @@ def _mentions(text: str) -> tuple[tuple[int, Name], ...]:
         match node:
             case ast.TypeName(name=name, schema=str() as schema, position=position):
                 found.append((position, Name(Kind.TYPE, schema, name)))
+            case ast.FunctionCall(name=name, schema=str() as schema, position=position):
+                found.append((position, Name(Kind.FUNCTION, schema, name)))
             case ast.Cast(ast.StringLiteral(value, position), ast.TypeName("regclass", is_array=False)):
                 schema_name, relation = read_name(value) or (None, "")
                 if schema_name is not None:

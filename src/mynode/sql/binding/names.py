@@ -350,7 +350,9 @@ def schema_of_type(name: ast.TypeName) -> str | None:
 @contextmanager
 def types_of(table: Table) -> Iterator[None]:
     """In this block, type names resolve to the types of the table's columns, so its indexes need no catalog."""
-    enums = [single for column in table.columns if (single := column.type.element or column.type).labels]
+    enums = [
+        single for column in table.columns if (single := column.type.element or column.type).labels or single.fields
+    ]
     known = [*(UserType(enum.name, enum) for enum in enums), *(each.domain for each in table.columns if each.domain)]
     token = _TYPES_OF_TABLE.set(known)
     try:

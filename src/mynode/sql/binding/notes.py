@@ -14,6 +14,7 @@ from contextvars import ContextVar
 from copy import copy
 from typing import Final
 
+from mynode.relation.routines import Routine
 from mynode.sql.binding.scope import Source
 from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.syntax import ast
@@ -24,10 +25,11 @@ class Notes:
 
     Attributes:
         columns: the columns that the text names. A whole row names none.
+        routines: the user-defined functions that it calls, by the `id()` of the call.
         keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
     """
 
-    __slots__ = ("_bound", "_casts", "_join_columns", "_kept", "_sources", "_twins", "columns", "keys")
+    __slots__ = ("_bound", "_casts", "_join_columns", "_kept", "_sources", "_twins", "columns", "keys", "routines")
 
     def __init__(self) -> None:
         self._bound: dict[int, Expression] = {}
@@ -38,6 +40,7 @@ class Notes:
         self._kept: list[object] = []  # so that no id is used again
         self.columns: set[PlanColumn] = set()
         self.keys: set[int] = set()
+        self.routines: dict[int, Routine] = {}
 
     def add(self, node: ast.Expression, bound: Expression) -> Expression:
         """Note what the node means. The binder must continue with the result, a copy that no other node shares."""
@@ -88,6 +91,10 @@ class Notes:
     def source(self, reference: ast.TableReference) -> Source | None:
         """The name and the columns of an item of FROM."""
         return self._sources.get(self._key(reference))
+
+    def routine(self, call: ast.FunctionCall) -> Routine | None:
+        """The user-defined function that a call means, if it means one."""
+        return self.routines.get(self._key(call))
 
     def join_columns(self, join: ast.Join) -> tuple[str, ...]:
         """The columns that USING or NATURAL compares."""

@@ -11,6 +11,8 @@ from typing import Final, TypeAlias
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
 from mynode.relation.catalog import Catalog
+from mynode.sql.plan.expressions import Expression
+from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
 from mynode.values.datetimes import in_utc
@@ -35,15 +37,20 @@ ValueTypes: TypeAlias = tuple[type, ...]
 """The Python types of the parameters' values, from `values.types.python_types`."""
 
 
+Variables: TypeAlias = Callable[[ast.ColumnReference, bool], Expression | None]
+"""Finds the variable of a routine that a name refers to. It is told whether the name also fits a column."""
+
+
 class ParameterTypes:
     """The types of a statement's parameters, while it is being bound.
 
     A parameter without a declared type is UNKNOWN until the first use that requires a type.
     """
 
-    __slots__ = ("_types", "count")
+    __slots__ = ("_types", "count", "variables")
 
-    def __init__(self, declared: Mapping[int, SqlType]) -> None:
+    def __init__(self, declared: Mapping[int, SqlType], variables: Variables | None = None) -> None:
+        self.variables = variables
         self._types = dict(declared)
         self.count = 0
         """The highest parameter number used so far."""

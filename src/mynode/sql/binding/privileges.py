@@ -18,6 +18,7 @@ from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
+    DEFINER,
     EVERYBODY,
     FIRST_IDENTITY,
     INSERT,
@@ -33,10 +34,11 @@ from mynode.relation.roles import (
     role_with,
     with_grant,
 )
+from mynode.relation.routines import Routine
 from mynode.relation.schema import Database, Schema, Sequence, Table, UserType, View
 from mynode.sql.syntax import ast
 
-Object: TypeAlias = Table | View | Sequence | Schema | Database
+Object: TypeAlias = Table | View | Sequence | Schema | Database | Routine
 _CURRENT: Final = frozenset({"current_user", "current_role"})
 KINDS: Final = {
     Table: "table",
@@ -45,6 +47,7 @@ KINDS: Final = {
     Schema: "schema",
     Database: "database",
     UserType: "type",
+    Routine: "function",
 }
 
 
@@ -103,10 +106,11 @@ def _lasting_name(on: Object) -> tuple[type, object]:
 
 
 def objects_in(catalog: Catalog) -> abc.Iterator[Object]:
-    """Everything that has privileges: the database, and its schemas, tables, views and sequences."""
+    """Everything that has privileges: the database, and its schemas, relations and routines."""
     yield catalog.here
     yield from catalog.schemas.values()
     yield from catalog.relations()
+    yield from catalog.routines.values()
 
 
 def hide_unreadable_rows(error: SqlError, catalog: Catalog) -> None:
@@ -127,6 +131,8 @@ def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
     role.
     """
     login, user, name, login_id = who or identity()
+    if login_id == DEFINER:
+        return find_role(catalog, name)
     # Not `find_role`: a dropped user `postgres` must not become the superuser.
     if login not in catalog.roles or login_id not in (None, catalog.roles[login].id):
         raise UndefinedObjectError(f'role "{login}" does not exist')
@@ -204,7 +210,7 @@ def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:
 def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
     """The error for a missing privilege."""
     start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
-    return InsufficientPrivilegeError(f"{start} {KINDS[type(on)]} {on.name}")
+    return InsufficientPrivilegeError(f"{start} {on.kind if isinstance(on, Routine) else KINDS[type(on)]} {on.name}")
 
 
 def _reached(catalog: Catalog, role: Role, *, by_set_role: bool = False) -> frozenset[int]:

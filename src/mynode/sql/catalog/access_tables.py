@@ -10,6 +10,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.relation.defaults import EVERY_DATABASE, SYSTEM, Scope
 from mynode.relation.roles import (
     EVERYBODY,
+    EXECUTE,
     OF_DATABASES,
     OF_SCHEMAS,
     OF_SEQUENCES,
@@ -19,6 +20,7 @@ from mynode.relation.roles import (
     Role,
     letters,
 )
+from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.privileges import Object
 from mynode.sql.catalog.filling import Filling
@@ -29,6 +31,7 @@ from mynode.values.types import Row, Value
 _OF_OWNERS: Final = {
     Table: OF_TABLES,
     View: OF_TABLES,
+    Routine: EXECUTE,
     Sequence: OF_SEQUENCES,
     Schema: OF_SCHEMAS,
     Database: OF_DATABASES,
@@ -40,7 +43,9 @@ def access_list(on: Object, objects: CatalogObjects) -> Value:
     """The privileges on an object as PostgreSQL writes them: `{ada=arwdDxt/ada,bob=r/ada}`; NULL if it has only the
     default privileges.
     """
-    if on.grants == (Database().grants if isinstance(on, Database) else ()):
+    if on.grants == (
+        Database().grants if isinstance(on, Database) else USUAL_GRANTS if isinstance(on, Routine) else ()
+    ):
         return None
     owner = [Grant(on.owner, "".join(letter for letter in PRIVILEGES if letter in _OF_OWNERS[type(on)]))]
     return _access_texts([*owner, *on.grants], on.owner, objects)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.base.sql_errors import InvalidCatalogNameError, InvalidParameterValueError, InvalidSchemaNameError
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.catalog import FIRST_NAME, FIRST_OID
 from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.roles import PRIVILEGES, Role, role_with
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence
@@ -35,7 +35,11 @@ def has_any_privilege(
         if above is None:
             return None
         return any(is_member(catalog, role, above, by_set_role=name != "USAGE") for name, _ in wanted)
-    on = _object(objects, kind, named)
+    on: Object | SystemTable | None
+    on = catalog.routines.get(named - FIRST_OID) if kind == "function" and isinstance(named, int) else None
+    if kind == "function" and on is None:
+        return True  # Everybody may call a built-in function.
+    on = on or _object(objects, kind, named)
     if on is None or isinstance(on, SystemTable):
         return None if on is None else all(name == "SELECT" for name, _ in wanted) or role.is_superuser
     if isinstance(on, Sequence):

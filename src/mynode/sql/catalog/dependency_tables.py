@@ -9,17 +9,19 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
+from mynode.relation.catalog import FIRST_OID
 from mynode.relation.schema import Check, ForeignKey, Identity, Index, Table, View
-from mynode.sql.binding.dependencies import Kind, names_in
+from mynode.sql.binding.dependencies import Kind, functions_named, names_in
 from mynode.sql.catalog.definitions import columns_of, default_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import CLASS_OID, CONSTRAINT_OID, TYPE_OID, constrained
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import bound_view
-from mynode.values.types import Category, Row
+from mynode.values.types import Row
 
 _DEFAULT_OID: Final = 2_604
+_FUNCTION_OID: Final = 1_255
 _RULE_OID: Final = 2_618
 _NORMAL: Final = "n"
 _AUTOMATIC: Final = "a"
@@ -46,7 +48,11 @@ def _named(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
     for name in names_in(text or ""):
         schema = objects.catalog.schemas.get(name.schema)
         types = [each for each in schema.types if each.name == name.name] if schema and name.kind is Kind.TYPE else []
-        if types:
+        if name.kind is Kind.FUNCTION:
+            yield from (
+                (_FUNCTION_OID, FIRST_OID + each.id, 0, _NORMAL) for each in functions_named(name, objects.catalog)
+            )
+        elif types:
             yield TYPE_OID, types[0].oid, 0, _NORMAL
         elif schema is not None and (relation := objects.relation(name.schema, name.name)) is not None:
             yield CLASS_OID, relation.oid, 0, _NORMAL
@@ -54,6 +60,9 @@ def _named(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
 
 def _of_types(objects: CatalogObjects) -> Iterator[Row]:
     for _, type_ in user_types(objects.catalog):
+        for single in (each.type.element or each.type for each in type_.attributes):
+            if single.oid >= FIRST_OID:
+                yield TYPE_OID, type_.oid, 0, TYPE_OID, single.oid, 0, _NORMAL
         if type_.is_domain:
             yield TYPE_OID, type_.oid, 0, TYPE_OID, (type_.base or type_.type.element or type_.type).oid, 0, _NORMAL
             yield from ((TYPE_OID, type_.oid, 0, *needed) for needed in _named(type_.default, objects))
@@ -79,7 +88,7 @@ def _of_columns(objects: CatalogObjects) -> Iterator[Row]:
     for table in objects.catalog.tables.values():
         oid = objects.oid_of(table.key)
         for number, column in enumerate(table.columns, 1):
-            if column.domain is not None or (column.type.element or column.type).category is Category.ENUM:
+            if column.domain is not None or column.type.oid >= FIRST_OID:
                 yield CLASS_OID, oid, number, TYPE_OID, (column.domain or column.type).oid, 0, _NORMAL
     for sequence in objects.catalog.sequences.values():
         owner = objects.catalog.tables.get(sequence.belongs_to[0]) if sequence.belongs_to else None

@@ -10,6 +10,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
+from mynode.sql.binding.late import routines
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -26,7 +27,7 @@ from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
-from mynode.values.types import REGCLASS, REGNAMESPACE, REGROLE, REGTYPE, SqlType
+from mynode.values.types import REGCLASS, REGNAMESPACE, REGPROC, REGPROCEDURE, REGROLE, REGTYPE, SqlType
 
 _SAMPLED: Final = 32
 _LONGEST_NAME: Final = 1_000
@@ -65,6 +66,8 @@ class CatalogFacts:
 
     def name_of(self, kind: SqlType, oid: int) -> str | None:
         """The name of an object, as SQL writes it. The inverse of `find`."""
+        if kind in (REGPROC, REGPROCEDURE, REGTYPE) and (text := self.about_routine(kind.name, oid)):
+            return text
         if kind is REGCLASS:
             relation = self._objects.relations.get(oid)
             if relation is None:
@@ -80,6 +83,15 @@ class CatalogFacts:
         table, ordinal = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, 0, oid, self._objects)
         return quoted(str(found[0][ordinal])) if found else None
+
+    def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
+        return routines.described(what, oid, self._objects, pretty=pretty) if self._objects.catalog.routines else None
+
+    def routine_oid(self, text: str) -> int | None:
+        return routines.routine_oid(text, self._objects.catalog) if self._objects.catalog.routines else None
+
+    def is_visible_function(self, oid: int) -> bool:
+        return not self._objects.catalog.routines or routines.is_visible_routine(oid, self._objects.catalog)
 
     def is_visible(self, oid: int) -> bool | None:
         relation = self._objects.relations.get(oid)
@@ -154,6 +166,8 @@ class CatalogFacts:
         privileges = privileges[:_LONGEST_NAME]
         named = named[:_LONGEST_NAME] if isinstance(named, str) else named
         user = user[:_LONGEST_NAME] if isinstance(user, str) else user
+        if kind == "function" and isinstance(named, str):
+            named = self.routine_oid(named) or 0
         if kind not in ("table", "sequence"):
             return has_any_privilege(self._objects, kind, user, named, privileges)
         relation = self._relation(named) if isinstance(named, str) else self._objects.relations.get(named)

@@ -65,8 +65,8 @@ def operator_class(type_: SqlType, declared: str | None) -> int:
 
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:
-    yield from ((*row, _CATALOG, OWNER, "b", True, ",", -1, 0, False, None, None) for row in type_rows())
-    yield from ((*row, _CATALOG, OWNER, "p", True, ",", -1, 0, False, None, None) for row in pseudo_type_rows())
+    yield from ((*row, _CATALOG, OWNER, "b", True, ",", -1, 0, False, None, None, 0) for row in type_rows())
+    yield from ((*row, _CATALOG, OWNER, "p", True, ",", -1, 0, False, None, None, 0) for row in pseudo_type_rows())
     yield from user_type_rows(objects)
 
 
@@ -116,7 +116,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_type": Filling(
         "oid typname typlen typbyval typcategory typispreferred typelem typarray typinput typoutput typreceive typsend "
         "typalign typstorage typcollation typnamespace typowner typtype typisdefined typdelim typtypmod "
-        "typbasetype typnotnull typdefaultbin typdefault",
+        "typbasetype typnotnull typdefaultbin typdefault typrelid",
         _types,
     ),
     "pg_catalog.pg_enum": Filling("oid enumtypid enumsortorder enumlabel", label_rows),
@@ -154,6 +154,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "oid spcname spcowner", always((1663, "pg_default", OWNER), (1664, "pg_global", OWNER))
     ),
     "pg_catalog.pg_language": Filling(
-        "oid lanname lanowner", always((12, "internal", OWNER), (13, "c", OWNER), (14, "sql", OWNER))
+        "oid lanname lanowner",
+        always((12, "internal", OWNER), (13, "c", OWNER), (14, "sql", OWNER), (13_560, "plpgsql", OWNER)),
     ),
 }

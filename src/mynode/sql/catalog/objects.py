@@ -32,6 +32,7 @@ from mynode.relation.schema import (
     PrimaryKey,
     Sequence,
     Table,
+    UserType,
     View,
 )
 from mynode.sql.catalog.system_tables import INFORMATION_SCHEMA, PG_CATALOG, SystemTable, system_tables
@@ -51,7 +52,7 @@ class Relation(Frozen):
     """An object with a row in `pg_class`.
 
     Attributes:
-        kind: `r` for a table, `v` for a view, `i` for an index, `S` for a sequence.
+        kind: `r` for a table, `v` for a view, `i` for an index, `S` for a sequence, `c` for a composite type.
         of: the table, view, sequence or system table. For an index, its table.
         index: the index, if it is one.
     """
@@ -152,6 +153,9 @@ class CatalogObjects:
                 yield Relation(FIRST_ID + index.id, "i", schema, index.name, table, index)
         for view in self.catalog.views.values():
             yield Relation(self._checksums["view", view.key], "v", view.schema, view.name, view)
+        for home, type_ in _composites(self.catalog):  # Its relation is described like a view.
+            attributes = View(type_.name, type_.attributes, "", (), schema=home, owner=type_.owner)
+            yield Relation(self._checksums["type", str(type_.oid)], "c", home, type_.name, attributes)
         for sequence in self.catalog.sequences.values():
             yield Relation(FIRST_ID + sequence.id, "S", sequence.schema, sequence.name, sequence)
 
@@ -216,11 +220,16 @@ def _system_relations() -> Iterator[Relation]:
         yield Relation(table.oid, table.kind, table.schema, table.name, table)
 
 
+def _composites(catalog: Catalog) -> Iterator[tuple[str, UserType]]:
+    return ((name, type_) for name, schema in catalog.schemas.items() for type_ in schema.types if type_.attributes)
+
+
 def _without_ids(catalog: Catalog) -> Iterator[tuple[str, ...]]:
     """For each object without an id, the texts for its checksum."""
     for view in catalog.views.values():
         yield "view", view.key
         yield "rule", view.key
+    yield from (("type", str(type_.oid)) for _, type_ in _composites(catalog))
     for table in catalog.tables.values():
         pause_if_due()
         if table.primary_key is not None:

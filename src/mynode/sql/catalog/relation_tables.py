@@ -78,10 +78,16 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
             *(-1.0, table is not None and bool(table.primary_key or table.indexes)),
             *("t" if is_temporary(relation.schema) else "p", kind),
             *(len(_columns(relation)), len(table.checks) if table else 0, kind == "v"),
-            *(table is not None and bool(table.foreign_keys or table.referenced_by), True, "d" if kind == "r" else "n"),
+            *(_has_triggers(of) and kind != "i", True, "d" if kind == "r" else "n"),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
             (of.options or None) if isinstance(of, View) else None,
         )
+
+
+def _has_triggers(of: object) -> bool:
+    """PostgreSQL has triggers for foreign keys, too. Clients look for either only if this is true."""
+    has_references = isinstance(of, Table) and bool(of.foreign_keys or of.referenced_by)
+    return has_references or (isinstance(of, Table | View) and bool(of.triggers))
 
 
 def _columns(relation: Relation) -> abc.Sequence[Column]:

@@ -17,6 +17,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
 from mynode.sql import plan
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
@@ -112,7 +113,9 @@ def live_rows(name: str, settings: SessionSettings | None) -> list[Row]:
 
 def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
     filling = FILLINGS.get(name)
-    return iter(()) if filling is None else completed(name, filling.columns, filling.rows(objects))
+    for each in (filling, routines.FILLINGS.get(name) if objects.catalog.routines else None):
+        if each is not None:
+            yield from completed(name, each.columns, each.rows(objects))
 
 
 def completed(name: str, columns: str, rows: Iterable[Row]) -> Iterator[Row]:

@@ -61,6 +61,7 @@ regrole 4096 v i p regrolein 4098 regroleout 4092 regrolerecv 4094 regrolesend 4
 """Name, oid, whether it is passed by value or by reference, how it is aligned and stored (as in `pg_type`), and the
 functions for input and output as text and as bytes, with their oids."""
 _OF_ENUMS: Final = "enum_in 3504 enum_out 3505 enum_recv 3532 enum_send 3533"
+_OF_ROWS: Final = "record_in 2290 record_out 2291 record_recv 2402 record_send 2403"
 _OF_ARRAYS: Final = "array_in 750 array_out 751 array_recv 2400 array_send 2401"
 
 DEFAULT_COLLATION: Final = 100
@@ -150,6 +151,8 @@ def facts_of(type_: SqlType) -> TypeFacts:
         return known
     if type_.element is not None:
         return TypeFacts(f"_{type_.element.name}", type_, False, "i", "x", _functions(_OF_ARRAYS.split()))
+    if type_.fields:
+        return TypeFacts(type_.name, type_, False, "d", "x", _functions(_OF_ROWS.split()))
     return TypeFacts(type_.name, type_, True, "i", "p", _functions(_OF_ENUMS.split()))
 
 
@@ -160,10 +163,19 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
         element = 0 if type_.element is None else type_.element.oid
         functions = _as_objects(facts.functions)
         yield (
-            *(type_.oid, facts.name, type_.length, facts.by_value, type_.category.value, type_.preferred),
+            *(
+                type_.oid,
+                facts.name,
+                type_.length,
+                facts.by_value,
+                "C" if type_.fields else type_.category.value,
+                type_.preferred,
+            ),
             *(
                 element,
-                type_.array_oid if type_.category is Category.ENUM or type_.array_oid in type_facts() else 0,
+                type_.array_oid
+                if type_.category is Category.ENUM or type_.fields or type_.array_oid in type_facts()
+                else 0,
                 *functions,
                 facts.alignment,
                 facts.storage,

@@ -26,10 +26,23 @@ def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
             base = (type_.type.modifier, type_.type.oid) if type_.base is None else (-1, type_.base.oid)
             default = type_.default and with_type(type_.default, type_.type)
             rules = type_.not_null, default, default and stored_text(default, None)
-            yield type_.oid, type_.name, *row[2:5], False, 0, 0, *row[8:], *home, "d", True, ",", *base, *rules
+            yield type_.oid, type_.name, *row[2:5], False, 0, 0, *row[8:], *home, "d", True, ",", *base, *rules, 0
         else:
-            yield *row, *home, "e", True, ",", -1, 0, False, None, None
-            yield *of_array, *home, "b", True, ",", -1, 0, False, None, None
+            relation = objects.relation(schema.name, type_.name) if type_.attributes else None
+            yield (
+                *row,
+                *home,
+                "c" if relation else "e",
+                True,
+                ",",
+                -1,
+                0,
+                False,
+                None,
+                None,
+                relation.oid if relation else 0,
+            )
+            yield *of_array, *home, "b", True, ",", -1, 0, False, None, None, 0
 
 
 def label_rows(objects: CatalogObjects) -> Iterator[Row]:

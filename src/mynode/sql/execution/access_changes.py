@@ -19,6 +19,7 @@ from mynode.relation.catalog import mark_access_changed, put_object, put_role
 from mynode.relation.roles import (
     CREATE,
     EVERYBODY,
+    EXECUTE,
     OF_DATABASES,
     OF_SCHEMAS,
     OF_SEQUENCES,
@@ -32,6 +33,7 @@ from mynode.relation.roles import (
     without_grant,
 )
 from mynode.relation.schema import Schema, Sequence, Table, View
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import (
     Object,
@@ -50,8 +52,15 @@ from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
 
 _LETTERS: Final = {name.lower(): letter for letter, name in PRIVILEGES.items()} | {"temp": "T"}
-_OF_KINDS: Final = {"TABLE": OF_TABLES, "SCHEMA": OF_SCHEMAS, "DATABASE": OF_DATABASES, "SEQUENCE": OF_SEQUENCES}
-_FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S"}
+_ROUTINES: Final = ("FUNCTION", "PROCEDURE", "ROUTINE")
+_OF_KINDS: Final = {
+    "TABLE": OF_TABLES,
+    "SCHEMA": OF_SCHEMAS,
+    "DATABASE": OF_DATABASES,
+    "SEQUENCE": OF_SEQUENCES,
+    **dict.fromkeys(_ROUTINES, EXECUTE),
+}
+_FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S", "FUNCTION": "f", "ROUTINE": "f"}
 _Change: TypeAlias = Callable[[tuple[Grant, ...]], tuple[Grant, ...]]
 
 
@@ -207,8 +216,13 @@ class _AccessChange:
 
     def _objects(self, named: ast.GrantedObjects) -> Iterator[Object]:
         """The objects that a statement names."""
+        if named.routines is not None:
+            yield from routines.named_in_grant(named.routines, self._catalog)
         if named.names is None:
             schemas = {self._schema(schema.name, schema.position).name for schema in named.schemas}
+            for routine in self._catalog.routines.values():
+                if routine.schema in schemas and named.kind in ("ROUTINE", routine.kind.upper()):
+                    yield routine
             if named.kind == "TABLE":
                 yield from [on for on in self._catalog.relations() if on.schema in schemas and type(on) is not Sequence]
             if named.kind == "SEQUENCE":

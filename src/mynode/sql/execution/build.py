@@ -18,9 +18,11 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.catalog import relation_keys
 from mynode.relation.names import RelationKey, name_of, schema_of, search_path
 from mynode.relation.records import scan_decoder
+from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
+from mynode.sql.binding.late import routines
 from mynode.sql.execution import (
     alter_table,
     changes,
@@ -93,11 +95,17 @@ class Builder:
 
     Attributes:
         tables: access to the rows of each table that the plan uses, by name.
+        uses_routines: whether the plan calls user-defined functions or fires triggers.
     """
 
-    __slots__ = ("_among_changes", "_built", "_in_merge", "_is_deep", "_keeps_rows", "_measures", "tables")
+    __slots__ = (
+        *("_among_changes", "_built", "_calls_writers", "_in_merge", "_is_deep", "_keeps_rows", "_measures"),
+        *("tables", "uses_routines"),
+    )
 
-    def __init__(self, tables: Iterable[Table]) -> None:
+    def __init__(self, tables: Iterable[Table], called: Sequence[Routine] = ()) -> None:
+        self.uses_routines = bool(called)
+        self._calls_writers = any(routine.volatility == "v" for routine in called)
         self.tables = {table.key: TableRows(table) for table in tables}
         self._built: dict[int, Batches] = {}
         self._among_changes = self._in_merge = False
@@ -119,6 +127,8 @@ class Builder:
     def _statement(self, node: plan.Plan) -> Execute:
         if isinstance(node, plan.CatalogChange):
             return schema_changes.change_catalog(node)
+        if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
+            return self._row_by_row(node)
         match node:
             case plan.Select():
                 at_once = self._at_once(node.input)
@@ -148,6 +158,9 @@ class Builder:
                 return schema_changes.create_table_as(node, self.query(node.input))
             case plan.AlterTable():
                 return alter_table.alter_table(node)
+            case plan.Truncate(tables) if any(table.triggers for table in tables):
+                self.uses_routines = True
+                return routines.truncate(tables, alter_table.truncate(node))
             case plan.Truncate():
                 return alter_table.truncate(node)
             case plan.SetConstraints():
@@ -156,6 +169,9 @@ class Builder:
                 return change_access(statement)
             case plan.Notify(channel, payload):
                 return operators.notifying(channel, payload)
+            case plan.Compiled(execute):
+                self.uses_routines = True
+                return execute
             case plan.Nothing(tag):
                 return schema_changes.nothing(tag)
             case plan.ShowTables():
@@ -171,6 +187,20 @@ class Builder:
                 lines = explain(node)
                 return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
         assert_never(node)
+
+    def _row_by_row(self, node: plan.ChangePlan) -> Execute:
+        """A change during which routines run, which can read and write the same table between two rows."""
+        self.uses_routines = True
+        update = node.on_conflict.update if isinstance(node, plan.Insert) and node.on_conflict else None
+        execute = routines.change(
+            node,
+            self.tables.get(node.table.key),
+            self._found(node.input) if isinstance(node, plan.Insert) else self._changed(node),
+            self._foreign_keys(node.foreign_keys),
+            self._returning(node),
+            None if update is None else self._per_row(update.values, update.columns),
+        )
+        return _looking_back(node, execute)
 
     def _step(self, node: plan.Select | plan.ChangePlan) -> Step:
         return id(node), self._statement(node)
@@ -189,7 +219,9 @@ class Builder:
         None if the result could differ from executing the statement once for each row.
         """
         match node:
-            case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, returning=None):
+            case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, returning=None) if (
+                not self.uses_routines
+            ):
                 if any(foreign_key.table == node.table.key for foreign_key in node.table.foreign_keys):
                     return None
                 target, compute = self._target(node), Compiler().row_for_each(values)
@@ -305,6 +337,9 @@ class Builder:
                 return operators.catalog_rows_with(name, columns.index(column), Compiler().values((value,)))
             case plan.CatalogRows(name):
                 return operators.catalog_rows(name)
+            case plan.Scan() if self._calls_writers:
+                rows = self._scan(node)
+                return lambda context: rows(context.before_statement())
             case plan.Scan():
                 return self._scan(node)
             case plan.Filter(kept=True):
@@ -564,6 +599,11 @@ def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execut
         return execute(context)
 
     return run
+
+
+def _fires_triggers(node: plan.ChangePlan) -> bool:
+    cascaded = () if node.foreign_keys is None else node.foreign_keys.cascaded
+    return bool(node.table.triggers) or any(each.rules.table.triggers for each in cascaded)
 
 
 def _below_filter(node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:

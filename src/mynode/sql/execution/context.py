@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -31,6 +31,9 @@ from mynode.sql.plan.explain import Measure
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
+
+if TYPE_CHECKING:
+    from mynode.sql.routines.activation import Running
 
 
 class Memory(Struct):
@@ -101,6 +104,7 @@ class ExecutionContext(Struct):
         deferral: the deferred constraints of a transaction that continues after the statement.
         passed_over: the keys of rows that SKIP LOCKED does not return.
         load_catalog: returns the catalog as a transaction sees it.
+        routines: the state of the functions and triggers that the statement runs, if it has any.
     """
 
     transaction: Transaction
@@ -122,12 +126,13 @@ class ExecutionContext(Struct):
     deferral: Deferral | None = None
     passed_over: frozenset[bytes] = frozenset()
     load_catalog: Callable[[Transaction], Catalog] | None = None
+    routines: Running | None = None
 
     def catalog(self) -> Catalog:
         """The catalog as the transaction sees it. All of it enters the read set."""
         if self.transaction.record_reads:
             self.transaction.reads.add_range(CATALOG, CATALOG_END)
-        return self._loaded_catalog()
+        return self.unrecorded_catalog()
 
     def backend(self) -> SessionBackend:
         """The session that runs the statement. Raises `FeatureNotSupportedError` if there is none."""
@@ -135,15 +140,19 @@ class ExecutionContext(Struct):
             raise FeatureNotSupportedError("this statement can run only in a session")
         return self.settings.backend
 
+    def require_upgrade(self, what: str) -> None:
+        """Raises `FeatureNotSupportedError` while a member runs a program that would overlook or misread `what`."""
+        if not self.numbers.all_upgraded():
+            raise FeatureNotSupportedError(
+                f"{what} cannot be created until all nodes are upgraded", hint="Finish the upgrade, then try again."
+            )
+
     def present(self) -> datetime:
         """The time on the clock."""
         return self.now if self.clock is None else self.clock()
 
     def unrecorded_catalog(self) -> Catalog:
         """Like `catalog`, but nothing enters the read set."""
-        return self._loaded_catalog()
-
-    def _loaded_catalog(self) -> Catalog:
         if self.load_catalog is None:
             raise InvariantViolation("this execution has no catalog")
         return self.load_catalog(self.transaction)
@@ -160,7 +169,7 @@ class ExecutionContext(Struct):
                 reads.add_key(changed_key(self.transaction.database))
                 reads.add_key(ACCESS_CHANGED)
                 reads.add_range(DATABASES, DATABASES_END)
-            objects = self.kept[CatalogObjects] = objects_of(self._loaded_catalog())
+            objects = self.kept[CatalogObjects] = objects_of(self.unrecorded_catalog())
             use_types(objects.catalog)  # Definitions are bound before they are shown.
         return objects
 
@@ -170,7 +179,7 @@ class ExecutionContext(Struct):
 
     def unrecorded_facts(self) -> CatalogFacts:
         """Like `facts`, but nothing enters the read set. The caller must read the record of what it finds."""
-        return CatalogFacts(objects_of(self._loaded_catalog()), self.transaction)
+        return CatalogFacts(objects_of(self.unrecorded_catalog()), self.transaction)
 
     def before_statement(self) -> ExecutionContext:
         """This context without the writes of the statement, if `before` is set."""

@@ -15,6 +15,9 @@ DEFERRED` and `… IMMEDIATE`, which defer the references from a table to itself
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TYPE_CHECKING, TypeAlias
+
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ObjectInUseError, UndefinedObjectError, WrongObjectTypeError
 from mynode.mvcc.transaction import Transaction
@@ -22,10 +25,17 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.indexes import DeferrableEntries
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
+from mynode.relation.routines import Trigger
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ForeignKey, Index, Table
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.values.types import Row
+
+if TYPE_CHECKING:
+    from mynode.sql.execution.context import ExecutionContext
+
+PendingTrigger: TypeAlias = tuple[Trigger, Callable[["ExecutionContext"], object]]
+"""A constraint trigger, and the function that fires it for one row."""
 
 
 class Deferral:
@@ -34,18 +44,21 @@ class Deferral:
     Invariant: the schema does not change while there are notes, so their names of tables and constraints stay valid.
     """
 
-    __slots__ = ("_all", "_named", "_notes", "is_copying")
+    __slots__ = ("_all", "_named", "_notes", "_pending", "_triggers", "is_copying")
 
     def __init__(self) -> None:
         self._notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
         self._all: bool | None = None
         self._named: dict[str, bool] = {}
         self.is_copying = False
+        self._triggers: list[PendingTrigger] = []
+        self._pending = 0
+        """How many of `_triggers` count. Snapshots share the list, and each knows its own length."""
 
     @property
     def has_notes(self) -> bool:
         """Whether values must still be checked."""
-        return bool(self._notes)
+        return bool(self._notes or self._pending)
 
     def snapshot(self) -> Deferral:
         """The state for a savepoint. A rollback brings back violations, so it must bring back their notes.
@@ -53,11 +66,22 @@ class Deferral:
         The sets of values are shared. They only grow, and an additional note does no harm.
         """
         copy = Deferral()
-        copy._notes, copy._all, copy._named = dict(self._notes), self._all, dict(self._named)
-        copy.is_copying = self.is_copying
+        copy.restore(self)
         return copy
 
-    def is_deferred(self, constraint: ForeignKey | Index) -> bool:
+    def restore(self, other: Deferral) -> None:
+        """Go back to the state of a snapshot."""
+        self._notes, self._all, self._named = dict(other._notes), other._all, dict(other._named)
+        self._triggers, self._pending = other._triggers, other._pending
+        self.is_copying = other.is_copying
+
+    def postpone(self, pending: PendingTrigger) -> None:
+        """Fire a deferred trigger when the constraints are checked."""
+        del self._triggers[self._pending :]
+        self._triggers.append(pending)
+        self._pending += 1
+
+    def is_deferred(self, constraint: ForeignKey | Index | Trigger) -> bool:
         """Whether the constraint is checked only at COMMIT."""
         if not constraint.deferrable:
             return False
@@ -104,17 +128,32 @@ class Deferral:
                     _check_reference(transaction, reference, values)
             del self._notes[key, constraint]
 
+    def fire_triggers(self, context: ExecutionContext, *, at_end: bool) -> None:
+        """Fire the waiting triggers that are immediate, or all at the end. This comes before `check`, and can write."""
+        while self._pending:
+            due: list[PendingTrigger] = []
+            later: list[PendingTrigger] = []
+            for pending in with_pauses(self._triggers[: self._pending]):
+                (due if at_end or not self.is_deferred(pending[0]) else later).append(pending)
+            if not due:
+                return
+            self._triggers, self._pending = later, len(later)
+            context.deferral = self
+            for _, fire in due:  # Each can defer more.
+                fire(context)
+
     def refuse_schema_change(self) -> None:
         """Raises `ObjectInUseError` if there are notes."""
-        if self._notes:
+        if self.has_notes:
             raise ObjectInUseError(
                 "cannot change the schema while a deferred constraint is not satisfied",
                 hint="SET CONSTRAINTS ALL IMMEDIATE shows which one.",
             )
 
 
-def _constraints(table: Table) -> list[ForeignKey | Index]:
-    return [*table.foreign_keys, *(index for index in table.indexes if index.is_constraint)]
+def _constraints(table: Table) -> list[ForeignKey | Index | Trigger]:
+    others: tuple[Index | Trigger, ...] = (*table.indexes, *table.triggers)
+    return [*table.foreign_keys, *(each for each in others if each.is_constraint)]
 
 
 def _check_reference(transaction: Transaction, reference: Reference, values: Row) -> None:

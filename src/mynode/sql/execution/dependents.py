@@ -16,7 +16,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from datetime import datetime
-from functools import partial
 from typing import TypeAlias
 
 from mynode.mvcc.transaction import Transaction
@@ -33,7 +32,6 @@ from mynode.sql.binding.dependencies import (
     definitions,
     described,
     exists,
-    names_in,
     renamed,
 )
 from mynode.sql.binding.names import cascade_notices, resolve_type, shown
@@ -73,9 +71,11 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         transaction = context.transaction
         if has_moments:
             old = {(str(each), each.text) for each in definitions(before)}
-            _apply(transaction, lambda each: each.text if (str(each), each.text) in old else _fixed(each, context.now))
+            change_definitions(
+                transaction, lambda each: each.text if (str(each), each.text) in old else _fixed(each, context.now)
+            )
         if any(map(new_name, named)):
-            _apply(transaction, lambda each: renamed(each.text, new_name))
+            change_definitions(transaction, lambda each: renamed(each.text, new_name))
         kept = {name for name in named if new_name(name) is None and exists(name, before)}
         dropped = list(_drop_dependents(transaction, before, kept, cascade=cascade))
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
@@ -120,21 +120,26 @@ def _drop_dependents(transaction: Transaction, before: Catalog, named: set[Name]
         details = list(dict.fromkeys(f"{each} depends on {described(name, before)}" for each, name in broken))
         if not cascade:
             raise still_needed(described(broken[0][1], before), details)
-        if any(isinstance(each.part, Column) and each.part.generated for each, _ in broken):
-            raise still_needed(described(broken[0][1], before), details, "Drop the generated column first.")
-        views = [each.owner.key for each, _ in broken if isinstance(each.owner, View)]
-        views += [view.key for view in catalog.views_on(views)]
-        for key in views:
-            drop_relation(transaction, key)
-        _apply(transaction, partial(_unless_naming, gone))
-        yield from dict.fromkeys((*(str(each) for each, _ in broken), *(f"view {shown(key)}" for key in views)))
+        yield from drop_definitions(transaction, [each for each, _ in broken], described(broken[0][1], before), details)
 
 
-def _unless_naming(gone: set[Name], definition: Definition) -> str | None:
-    return definition.text if gone.isdisjoint(names_in(definition.text)) else None
+def drop_definitions(transaction: Transaction, broken: list[Definition], what: str, details: list[str]) -> list[str]:
+    """Drop these definitions, and the views that use such a view. Returns their descriptions.
+
+    `what` and `details` are for the `DependentObjectsError` about a generated column, which is never dropped.
+    """
+    if any(isinstance(each.part, Column) and each.part.generated for each in broken):
+        raise still_needed(what, details, "Drop the generated column first.")
+    views = [each.owner.key for each in broken if isinstance(each.owner, View)]
+    views += [view.key for view in Catalog.load(transaction).views_on(views)]
+    for key in views:
+        drop_relation(transaction, key)
+    dropped = {(str(each), each.text) for each in broken}
+    change_definitions(transaction, lambda each: None if (str(each), each.text) in dropped else each.text)
+    return list(dict.fromkeys((*map(str, broken), *(f"view {shown(key)}" for key in views))))
 
 
-def _apply(transaction: Transaction, change: Change) -> None:
+def change_definitions(transaction: Transaction, change: Change) -> None:
     """Write the records whose definitions change."""
     catalog = Catalog.load(transaction)
     for schema in catalog.schemas.values():

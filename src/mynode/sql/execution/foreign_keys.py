@@ -25,6 +25,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ReferentialAction
+from mynode.sql.binding.late import routines
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.row_checks import RowCheck
 from mynode.sql.execution.violations import nothing_referred_to
@@ -172,6 +173,9 @@ class Consequences:
             children.append(item)
         table = self._foreign_keys.cascaded[reference.child.table.id]
         if action is ReferentialAction.CASCADE and None in moves.values():
+            if table.rows.table.triggers:
+                routines.cascade(self._context, self, table, reference, [(*child, None) for child in children])
+                return
             for key, row in children:
                 pause_if_due()
                 table.rows.remove(self._transaction, key)
@@ -181,7 +185,10 @@ class Consequences:
         for key, row in children:
             pause_if_due()
             changes.append((key, row, self._new_row(reference, action, moves, table, row)))
-        self._rewrite(table, changes)
+        if table.rows.table.triggers:
+            routines.cascade(self._context, self, table, reference, changes)
+        else:
+            self._rewrite(table, changes)
         if action is ReferentialAction.SET_DEFAULT:
             self._late.append((reference, moves))  # the default can be the old value that was deleted
 

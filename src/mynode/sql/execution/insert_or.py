@@ -31,7 +31,7 @@ def insert_or(
     the same existing row, and the errors of `RowCheck` and `Consequences.settle`.
     """
     rows, check = target.rows, target.check
-    find = _finder(rows, constraints, only_whether=update is None)
+    find = conflict_finder(rows, constraints, only_whether=update is None)
 
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction
@@ -53,10 +53,10 @@ def insert_or(
                         consequences.inserted(rows.table.id, key, row)
                 elif update is not None:
                     if present in touched:
-                        raise _changed_twice()
+                        raise changed_twice()
                     old = rows.read_again(transaction, present)
                     for new in check(update([(*old, *row)], context), context):
-                        key = _update(rows, transaction, present, new)
+                        key = replace_row(rows, transaction, present, new)
                         touched.update((present, key))
                         written.append(new)
                         if consequences is not None:
@@ -78,7 +78,7 @@ def _insert(rows: TableRows, transaction: Transaction, row: Row, row_id: bytes |
     return rows.insert(transaction, row)
 
 
-def _update(rows: TableRows, transaction: Transaction, key: bytes, row: Row) -> bytes:
+def replace_row(rows: TableRows, transaction: Transaction, key: bytes, row: Row) -> bytes:
     """Replace the row at the key. Returns the key of the new row. Raises `UniqueViolationError`."""
     if rows.table.primary_key is not None and rows.key_of(row) != key:
         rows.remove(transaction, key)
@@ -88,14 +88,15 @@ def _update(rows: TableRows, transaction: Transaction, key: bytes, row: Row) -> 
     return key
 
 
-def _changed_twice() -> CardinalityError:
+def changed_twice() -> CardinalityError:
+    """The error for two new rows that conflict with the same row."""
     return CardinalityError(
         "ON CONFLICT DO UPDATE command cannot affect row a second time",
         hint="Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
     )
 
 
-def _finder(rows: TableRows, constraints: Sequence[str], *, only_whether: bool) -> _Finder:
+def conflict_finder(rows: TableRows, constraints: Sequence[str], *, only_whether: bool) -> _Finder:
     """A function that finds a conflicting row in one of the named constraints (primary key or unique indexes).
 
     With `only_whether`, it returns arbitrary bytes instead of the row's key. The row's other columns then stay out of

@@ -42,7 +42,7 @@ from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
-from mynode.values.types import enum_type
+from mynode.values.types import composite_type, enum_type
 
 
 def when_settled(execute: Execute) -> Execute:
@@ -182,6 +182,8 @@ def _with_oids(transaction: Transaction, new: UserType) -> UserType:
     if new.is_domain:
         return replace(new, id=FIRST_OID + new_id(transaction))
     oid, array_oid = (FIRST_OID + new_id(transaction) for _ in range(2))
+    if new.attributes:
+        return replace(new, type=composite_type(new.name, oid, array_oid, new.type.fields))
     return replace(new, type=enum_type(new.name, oid, array_oid, new.type.labels))
 
 
@@ -193,6 +195,8 @@ def change_types(node: plan.ChangeTypes) -> Execute:
         transaction = context.transaction
         read_catalog(transaction)
         for schema in node.schemas:
+            if any(type_.attributes and not type_.oid for type_ in schema.types):
+                context.require_upgrade("composite types")
             types = tuple(type_ if type_.oid else _with_oids(transaction, type_) for type_ in schema.types)
             if node.tag.startswith("CREATE"):
                 types = (*types[:-1], replace(types[-1], owner=current_role(context.catalog()).id))
@@ -344,6 +348,7 @@ def set_constraints(node: plan.SetConstraints) -> Execute:
         if context.deferral is not None:
             catalog = context.objects().catalog
             context.deferral.set(node.names, deferred=node.deferred, catalog=catalog)
+            context.deferral.fire_triggers(context, at_end=False)
             context.deferral.check(context.transaction, catalog, at_end=False)
         return Completion("SET CONSTRAINTS", -1)
 

@@ -62,6 +62,12 @@ class CatalogFacts(Protocol):
     def function(self, oid: int) -> tuple[str, str] | None:
         """A function's argument types, separated by commas, and its result type."""
 
+    def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
+        """The result of `pg_get_<what>` for a user-defined function or a trigger."""
+
+    def is_visible_function(self, oid: int) -> bool:
+        """Whether a call without a schema can reach the function."""
+
     def sequence_of(self, table: str, column: str) -> str | None:
         """The name of the sequence that a column owns. Raises `UndefinedTableError` or `UndefinedColumnError`."""
 
@@ -159,14 +165,15 @@ def relation_in(facts: CatalogFacts, name: str) -> int:
     return oid
 
 
-def _function_arguments(context: CatalogContext, oid: int) -> str | None:
-    found = context.facts().function(oid)
-    return found and found[0]
+def _about_function(what: str) -> Implementation:
+    def describe(context: CatalogContext, oid: int, pretty: bool = False) -> str | None:
+        text = context.facts().about_routine(what, oid, pretty=pretty)
+        if not what.startswith("function_") or context.facts().about_routine("regproc", oid):
+            return text
+        built_in = context.facts().function(oid)
+        return built_in and built_in[what == "function_result"]
 
-
-def _function_result(context: CatalogContext, oid: int) -> str | None:
-    found = context.facts().function(oid)
-    return found and found[1]
+    return describe
 
 
 def _sequence(context: CatalogContext, table: str, column: str) -> str | None:
@@ -289,6 +296,7 @@ _GUARDED: Final = {
     "schema": "schema",
     "database": "database",
     "sequence": "sequence",
+    "function": "function",
 }
 """For each function `has_..._privilege`, the kind of its objects."""
 _OBJECTS: Final = (*product((TEXT, OID)), *product((TEXT, OID), (TEXT, OID)))
@@ -302,7 +310,8 @@ CATALOG: Final = (
     _asking("current_schema", (), NAME, _current_schema),
     _asking("current_schemas", (BOOLEAN,), array_of(NAME) or TEXT, _current_schemas),
     _asking("pg_table_is_visible", (OID,), BOOLEAN, _is_visible),
-    *(Function(f"pg_{kind}_is_visible", (OID,), BOOLEAN, _yes) for kind in _KINDS),
+    *(Function(f"pg_{kind}_is_visible", (OID,), BOOLEAN, _yes) for kind in _KINDS if kind != "function"),
+    _asking("pg_function_is_visible", (OID,), BOOLEAN, lambda context, oid: context.facts().is_visible_function(oid)),
     Function("format_type", (OID, INTEGER), TEXT, _format_type, strict=False, nullable=True, takes_context=True),
     *(_asking("pg_get_expr", (TEXT, OID, *more), TEXT, _expression) for more in ((), (BOOLEAN,))),
     *(_asking("pg_get_constraintdef", (OID, *more), TEXT, _constraint) for more in ((), (BOOLEAN,))),
@@ -320,7 +329,7 @@ CATALOG: Final = (
     _asking("pg_get_userbyid", (OID,), NAME, _role_name),
     *(
         Function(f"pg_get_{what}", (OID, *more), TEXT, _nothing, nullable=True)
-        for what in ("triggerdef", "ruledef", "functiondef")
+        for what in ("ruledef", "function_sqlbody")
         for more in ((), (BOOLEAN,))
     ),
     *(
@@ -328,10 +337,10 @@ CATALOG: Final = (
         for what in ("partkeydef", "statisticsobjdef", "statisticsobjdef_columns")
     ),
     *(
-        _asking(f"pg_get_function_{arguments}", (OID,), TEXT, _function_arguments)
-        for arguments in ("arguments", "identity_arguments")
+        _asking(f"pg_get_{what}", (OID,), TEXT, _about_function(what))
+        for what in ("functiondef", "function_arguments", "function_identity_arguments", "function_result")
     ),
-    _asking("pg_get_function_result", (OID,), TEXT, _function_result),
+    *(_asking("pg_get_triggerdef", (OID, *more), TEXT, _about_function("triggerdef")) for more in ((), (BOOLEAN,))),
     *(
         _asking(f"has_{name}_privilege", (*types, TEXT), BOOLEAN, _has_privilege(kind))
         for name, kind in _GUARDED.items()
@@ -344,7 +353,7 @@ CATALOG: Final = (
     ),
     *(
         Function(f"has_{kind}_privilege", (*types, TEXT), BOOLEAN, _yes)
-        for kind in ("function", "language", "type")
+        for kind in ("language", "type")
         for types in _OBJECTS
     ),
     *(_asking("pg_has_role", (*types, TEXT), BOOLEAN, _has_privilege("role")) for types in _OBJECTS),

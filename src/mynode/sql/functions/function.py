@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
+from mynode.relation.routines import Routine
 from mynode.values.types import SqlType, Value
 
 Implementation: TypeAlias = Callable[..., Value]
@@ -29,6 +30,7 @@ class Function:
             column, or RECORD for several columns.
         rows: if it returns rows, this is called instead of `implementation`, with the same arguments. It returns the
             values of the only column, or tuples.
+        routine: the definition of a user-defined function.
     """
 
     name: str
@@ -44,6 +46,7 @@ class Function:
     is_operator: bool = False
     columns: tuple[tuple[str, SqlType], ...] = ()
     rows: Callable[..., Iterable[Value]] | None = None
+    routine: Routine | None = None
 
     def parameters_for(self, count: int) -> tuple[SqlType, ...]:
         """The types of the parameters for a call with `count` arguments; fewer if it does not accept that many."""

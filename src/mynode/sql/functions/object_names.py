@@ -40,6 +40,9 @@ class ObjectNames(Protocol):
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:
         """The oid of the object with this name, in the schema or on the search path."""
 
+    def routine_oid(self, text: str) -> int | None:
+        """The oid of the user-defined function or procedure with this name or signature."""
+
     def name_of(self, kind: SqlType, oid: int) -> str | None:
         """The current name in SQL: quoted if necessary, and with its schema if this is not on the search path."""
 
@@ -92,6 +95,11 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
         found = type_from_text(name)
         if found is not None or read_name(text) is None:
             return None if found is None else ObjectId(found.oid, str(found.base))
+    if kind in (REGPROC, REGPROCEDURE):
+        if (own := context.facts().routine_oid(text[:_LONGEST_NAME])) is not None:
+            return named_object(context, kind, own)
+        if "(" in text:
+            return None
     parts = read_name(text)
     if parts is None:
         raise InvalidNameError("invalid name syntax")

@@ -266,14 +266,14 @@ def _plain(type_: SqlType) -> SqlType:
 def _choose_or_narrow(
     candidates: Sequence[Function], types: Sequence[SqlType], untyped_parameter: bool
 ) -> list[Function]:
-    """Like `_choose`, but if no function accepts a BIGINT, one with an INTEGER parameter does."""
-    chosen = _choose(candidates, types, untyped_parameter)
+    """Like `choose`, but if no function accepts a BIGINT, one with an INTEGER parameter does."""
+    chosen = choose(candidates, types, untyped_parameter)
     if chosen or BIGINT not in types:
         return chosen
-    return _choose(candidates, [INTEGER if type_ is BIGINT else type_ for type_ in types], untyped_parameter)
+    return choose(candidates, [INTEGER if type_ is BIGINT else type_ for type_ in types], untyped_parameter)
 
 
-def _choose(candidates: Iterable[Function], types: Sequence[SqlType], untyped_parameter: bool) -> list[Function]:
+def choose(candidates: Iterable[Function], types: Sequence[SqlType], untyped_parameter: bool) -> list[Function]:
     """The candidates that are left after rule 4: none if nothing fits, several if the call is ambiguous."""
     best = [function for function in candidates if _accepts(function, types)]
     ordinals = range(len(types))

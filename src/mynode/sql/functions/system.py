@@ -22,7 +22,7 @@ from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
 from mynode.values.time_zones import to_local
-from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
+from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
 
 
 class SessionSettings(Protocol):
@@ -49,6 +49,12 @@ class SessionSettings(Protocol):
     def reload(self) -> None:
         """Read the stored defaults again before the next statement outside a transaction."""
 
+    def set_variables(self) -> None:
+        """Let the engine see changed settings at once, rather than from the next statement on."""
+
+    def begin_temporary(self, random: Random) -> None:
+        """Give the session a schema for temporary objects."""
+
     def listed(self) -> tuple[str, list[Row]]:
         """The names of the columns, and the rows, of `pg_settings`."""
 
@@ -63,8 +69,13 @@ class _Context(CatalogContext, Protocol):
     clock: Callable[[], datetime] | None
     kept: dict[object, Any]
     passed_over: frozenset[bytes]
+    routines: Any
 
     def catalog(self) -> Catalog: ...
+
+
+def _trigger_depth(context: _Context) -> int:
+    return 0 if context.routines is None else int(context.routines.activation.trigger_depth)
 
 
 def _random(context: _Context) -> float:
@@ -171,6 +182,7 @@ SYSTEM: Final = (
     ),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
+    Function("pg_trigger_depth", (), INTEGER, _trigger_depth, takes_context=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
     Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),
     *(

@@ -26,6 +26,8 @@ _TIMES: Final = (Category.TIME, Category.INTERVAL)
 
 def is_immutable(function: Function) -> bool:
     """Whether the result depends on the arguments only."""
+    if function.routine is not None:
+        return function.routine.volatility == "i"
     name, used = function.name, {*function.parameters, function.result}
     if function.volatile or function.takes_context or name in _NOT_IMMUTABLE or name.startswith(("pg_", "has_")):
         return False

@@ -39,13 +39,18 @@ class Notice(Frozen):
     """A message for the user about a statement that succeeded.
 
     Attributes:
-        severity: NOTICE or WARNING.
+        severity: DEBUG, LOG, INFO, NOTICE or WARNING.
     """
 
     message: str
     sqlstate: str = "00000"
     severity: str = "NOTICE"
     detail: str | None = None
+    hint: str | None = None
+
+    def packed(self) -> tuple[str | None, ...]:
+        """The four fields that nodes and clients of all versions read. The hint is added to the detail."""
+        return self.message, self.sqlstate, self.severity, "\n".join(filter(None, (self.detail, self.hint))) or None
 
 
 class Completion(Frozen):

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from collections.abc import Callable
+from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.relation.names import RelationKey
@@ -84,10 +85,12 @@ class ConflictUpdate(Frozen):
     Attributes:
         columns: the existing row's columns, then the proposed row's (`excluded`).
         values: the new value of each column of the table, computed from `columns`.
+        assigned: the ordinals of the columns after SET.
     """
 
     columns: tuple[PlanColumn, ...]
     values: PerRow
+    assigned: tuple[int, ...] = ()
 
 
 class OnConflict(Frozen):
@@ -120,6 +123,7 @@ class Update(Frozen):
         input: the new values of the table's columns, the row's key, and more columns for RETURNING.
         moves: whether a column of the primary key is assigned to, so that rows can get other keys.
         repeats: whether the input can contain a row of the table several times, as after a join. The first one counts.
+        assigned: the ordinals of the columns after SET.
     """
 
     table: Table
@@ -129,6 +133,7 @@ class Update(Frozen):
     repeats: bool
     foreign_keys: ForeignKeys | None
     returning: Returning | None
+    assigned: tuple[int, ...] = ()
 
 
 class Delete(Frozen):
@@ -417,6 +422,13 @@ class Nothing(Frozen):
     tag: str
 
 
+class Compiled(Frozen):
+    """A statement that `mynode.sql.routines` has made executable. `execute` is an `execution.context.Execute`."""
+
+    execute: Callable[..., Any]
+    columns: tuple[PlanColumn, ...] = ()
+
+
 class ChangeAccess(Frozen):
     """Changes roles, privileges or owners. This needs no plan; see `execution.access_changes`."""
 
@@ -443,4 +455,6 @@ CatalogChange: TypeAlias = (
 )
 """Changes of the schema that compute and check no rows, except for a new index."""
 SchemaPlan: TypeAlias = CatalogChange | CreateTableAs | AlterTable | Truncate
-Plan: TypeAlias = DataPlan | SchemaPlan | Explain | Notify | ShowTables | SetConstraints | ChangeAccess | Nothing
+Plan: TypeAlias = (
+    DataPlan | SchemaPlan | Explain | Notify | ShowTables | SetConstraints | ChangeAccess | Compiled | Nothing
+)

@@ -15,11 +15,12 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DuplicateColumnError, FeatureNotSupportedError, GeneratedAlwaysError, SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
-from mynode.relation.schema import Column, Identity, Table
+from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.documents import changed_part
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
@@ -90,10 +91,17 @@ class ChangePlanner:
             case ast.Delete():
                 return self._delete(statement)
 
+    def _changed_table(self, statement: ast.Insert | ast.Update | ast.Delete) -> Table:
+        """The table that the statement changes. For a view with triggers, a table without an id stands in."""
+        view = self._tables.view(statement.table.table)
+        if view is not None and view.triggers:
+            return routines.table_for_view(view, statement)
+        return self._tables.find(statement.table.table)
+
     # --- INSERT -------------------------------------------------------------------------------------------------------
 
     def _insert(self, statement: ast.Insert) -> plan.Insert:
-        table = self._tables.find(statement.table.table)
+        table = self._changed_table(statement)
         self._tables.need(INSERT, table)
         clause = statement.on_conflict
         if clause is not None and clause.update is not None:
@@ -186,7 +194,7 @@ class ChangePlanner:
         condition = None if where is None else (binder.condition(where, "WHERE"), binder.take_pending())
         columns = (*present, *excluded)
         new_rows = per_row(columns, condition, (values, pending), self._ids)
-        return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows))
+        return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)))
 
     # --- UPDATE and DELETE --------------------------------------------------------------------------------------------
 
@@ -194,7 +202,7 @@ class ChangePlanner:
         """The table that a statement changes. Using a column other than as an assignment target counts as
         reading it.
         """
-        table = self._tables.find(statement.table.table)
+        table = self._changed_table(statement)
         self._tables.need(privilege, table)
         if statement.where is not None or statement.returning or _reads_columns(statement):
             self._tables.need(SELECT, table)
@@ -221,7 +229,14 @@ class ChangePlanner:
         moves = any(ordinal in assigned for ordinal in key_columns)
         foreign_keys = references.of_update(table, assigned, self._tables, self._ids)
         return plan.Update(
-            table, new_rows, row_rules(table, self._ids), moves, changed.repeats, foreign_keys, returning
+            table,
+            new_rows,
+            row_rules(table, self._ids),
+            moves,
+            changed.repeats,
+            foreign_keys,
+            returning,
+            tuple(new_values),
         )
 
     def _assignments(
@@ -305,13 +320,13 @@ class ChangePlanner:
         name = named.alias or table.name
         columns = self._ids.of_table(table, name)
         scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False))
-        node: plan.QueryNode = scan
+        node = scan if table.id != NO_ID else routines.rows_of_view(scan, self._tables, self._queries)
         scope, others = Scope((_source(named, table, columns),)), Scope()
         if sources:
             rows = self._queries.rows(sources)
             others = rows.scope
             scope = side_by_side(scope, others, named.position)
-            node = plan.Join(plan.JoinKind.INNER, scan, rows.node, None)
+            node = plan.Join(plan.JoinKind.INNER, node, rows.node, None)
         if where is not None:
             node = self._queries.filtered(node, scope, where)
         return _ChangedRows(node, scan, scope, others)
@@ -398,6 +413,8 @@ def _refuse_generated(column: Column, statement: ast.Insert, position: int) -> N
 
 def _with_generated(table: Table, assigned: Iterable[int]) -> set[int]:
     """The ordinals of the assigned columns, and of the generated ones, which can change with them."""
+    if table.triggers:  # They can change any column.
+        return set(range(len(table.columns)))
     return {*assigned, *(ordinal for ordinal, column in enumerate(table.columns) if column.generated is not None)}
 
 

@@ -32,6 +32,7 @@ from mynode.relation.roles import SELECT
 from mynode.relation.schema import ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.privileges import access_of
@@ -379,7 +380,7 @@ def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:
 
 def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[Call]:
     """The calls with the row type of `AS (name type, ...)`, which functions returning `record` require."""
-    needs = [call.function.result is RECORD and not call.function.columns for call in calls]
+    needs = [call.type is RECORD and bool(call.function.routine or not call.function.columns) for call in calls]
     if not any(needs) and not reference.types:
         return calls
     if not reference.types or needs != [True]:
@@ -389,6 +390,8 @@ def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[C
         )
     names = (column.name for column in reference.columns)
     columns = tuple(zip(names, map(resolve_type, reference.types), strict=True))
+    if calls[0].function.routine:
+        return [routines.with_columns(calls[0], columns)]
     return [replace(calls[0], function=with_columns(calls[0].function.name, columns))]
 
 

@@ -207,7 +207,7 @@ class QueryPlanner:
     def view(self, view: View, name: ast.TableName) -> plan.QueryNode:
         """The plan of a view's query. `name` is where it is used."""
         self._count_use(name)
-        inner = QueryPlanner(self._tables.in_view(view), self._parameters, self._ids)
+        inner = QueryPlanner(self._tables.in_view(view), ParameterTypes({}), self._ids)
         inner._uses = self._uses
         try:
             with as_stored():

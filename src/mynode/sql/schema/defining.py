@@ -76,6 +76,8 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
     for node in nodes:
         if isinstance(node, ast.TypeName) and (schema := schema_of_type(node)) is not None:
             yield node.position, str(Name(Kind.TYPE, schema, node.name))
+        elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
+            yield node.position, str(Name(Kind.FUNCTION, routine.schema, routine.name))
         elif isinstance(node, ast.StringLiteral) and (casts := notes.casts(node)):
             value = casts[0]
             type_, text = REGCLASS if id(node) in relations else value.type, node.value

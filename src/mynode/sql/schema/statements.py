@@ -15,6 +15,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -72,6 +73,8 @@ class Planner:
                 return plan.SetConstraints(names, deferred)
             case ast.Notify(channel, payload):
                 return plan.Notify(channel, payload)
+            case ast.RoutineStatement(text):
+                return routines.plan_statement(text, self._tables, self._parameters)
             case ast.ShowColumns():
                 return self._show_columns(statement.table)
             case ast.ShowIndexes():
@@ -118,7 +121,7 @@ class Planner:
                 return plan_drop_index(statement, self._tables)
             case ast.CommentOn():
                 return plan_comment(statement, self._tables)
-            case ast.CreateEnum() | ast.CreateDomain():
+            case ast.CreateEnum() | ast.CreateComposite() | ast.CreateDomain():
                 return create_type(statement, self._tables)
             case ast.AlterType():
                 return alter_type(statement, self._tables)

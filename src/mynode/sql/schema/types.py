@@ -14,6 +14,7 @@ from typing import Final
 
 from mynode.base.sql_errors import (
     DependentObjectsError,
+    DuplicateColumnError,
     DuplicateObjectError,
     FeatureNotSupportedError,
     InvalidNameError,
@@ -25,7 +26,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import OWNERSHIP, USAGE
-from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
+from mynode.relation.schema import Check, Column, Schema, Table, UserType, View, ViewColumn
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
 from mynode.sql.binding.dependencies import Kind, Name, renamed
@@ -41,19 +42,31 @@ from mynode.sql.schema.indexes import change_expressions
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import STRING, tokenize
-from mynode.values.types import SqlType, Value, array_of, enum_type
+from mynode.values.types import SqlType, Value, array_of, composite_type, enum_type, has_rows, is_composite
 
 _DEEPEST_DOMAIN: Final = 16
 _LONGEST_LABEL_BYTES: Final = 63
 
 
-def create_type(statement: ast.CreateEnum | ast.CreateDomain, tables: TableNames) -> plan.ChangeTypes:
+def create_type(
+    statement: ast.CreateEnum | ast.CreateComposite | ast.CreateDomain, tables: TableNames
+) -> plan.ChangeTypes:
     """The plan of CREATE TYPE or CREATE DOMAIN. Raises `DuplicateObjectError`."""
     name = statement.name.name
     schema = tables.catalog.schemas[tables.schema_for(statement.name)]
     _check_free(name, schema, statement.name.position)
     if isinstance(statement, ast.CreateEnum):
         tag, new = "CREATE TYPE", _with_labels(UserType(name, enum_type(name, 0, 0, ())), statement.labels)
+    elif isinstance(statement, ast.CreateComposite):
+        if tables.is_taken(schema.name, name):
+            raise DuplicateObjectError(f'type "{name}" already exists', position=statement.name.position)
+        attributes = tuple(ViewColumn(each.name, resolve_column_type(type_)) for each, type_ in statement.attributes)
+        if len({each.name for each in attributes}) < len(attributes):
+            raise DuplicateColumnError(
+                f'type "{name}" has an attribute name more than once', position=statement.position
+            )
+        fields = tuple((each.name, each.type.base) for each in attributes)
+        tag, new = "CREATE TYPE", UserType(name, composite_type(name, 0, 0, fields), attributes=attributes)
     else:
         base, type_ = domain_named(statement.type), resolve_column_type(statement.type)
         if base is not None and len(base.lineage()) >= _DEEPEST_DOMAIN:
@@ -82,6 +95,8 @@ def _with_labels(enum: UserType, labels: tuple[str, ...]) -> UserType:
         if len(label.encode()) > _LONGEST_LABEL_BYTES:
             raise InvalidNameError(f"an enum label has at most {_LONGEST_LABEL_BYTES} bytes")
         seen.add(label)
+    if enum.attributes:
+        return replace(enum, type=composite_type(enum.name, enum.type.oid, enum.type.array_oid, enum.type.fields))
     return replace(enum, type=enum_type(enum.name, enum.type.oid, enum.type.array_oid, labels))
 
 
@@ -166,7 +181,7 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
                     raise UndefinedObjectError(message, position=action.position)
                 tables.skip(message)
             return replace(old, checks=checks)
-    if old.is_domain:
+    if old.is_domain or old.attributes:
         raise WrongObjectTypeError(f"{old.name} is not an enum")
     labels = list(old.type.labels)
     named = action.old if isinstance(action, ast.RenameLabel) else action.neighbour
@@ -197,6 +212,10 @@ class _Change:
 
     def type(self, type_: SqlType) -> SqlType:
         old, new = self._old.type, self._new.type
+        single = type_.element or type_
+        if single is not old and is_composite(single):
+            fields = tuple((name, self.type(entry)) for name, entry in single.fields)
+            old, new = single, composite_type(single.name, single.oid, single.array_oid, fields)
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_
 
     def text(self, text: str) -> str:
@@ -209,7 +228,10 @@ class _Change:
         type_ = self._new if type_.oid == self._old.oid else type_
         checks = tuple(replace(check, condition=self.text(check.condition)) for check in type_.checks)
         base, default = (type_.base and self.user_type(type_.base), type_.default and self.text(type_.default))
-        return replace(type_, type=self.type(type_.type), default=default, checks=checks, base=base)
+        attributes = tuple(replace(each, type=self.type(each.type)) for each in type_.attributes)
+        return replace(
+            type_, attributes=attributes, type=self.type(type_.type), default=default, checks=checks, base=base
+        )
 
     def column(self, column: Column) -> Column:
         return replace(column, type=self.type(column.type), domain=column.domain and self.user_type(column.domain))
@@ -235,6 +257,10 @@ def _alteration(before: Table, table: Table, action: ast.TypeAlteration) -> plan
         columns = list(table.columns)
         for ordinal, (old, new) in enumerate(zip(before.columns, table.columns, strict=True)):
             if old.type != new.type:
+                if has_rows(new.type):
+                    raise FeatureNotSupportedError(
+                        f'cannot rename a label that column "{new.name}" stores in a composite type'
+                    )
                 rename = Function("rename_label", (old.type,), new.type, partial(_renamed, action))
                 values[ordinal] = Call(rename, (values[ordinal],))
                 default = new.default and new.default.replace(_literal(action.old), _literal(action.new))

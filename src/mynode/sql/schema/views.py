@@ -48,7 +48,7 @@ from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_query
 from mynode.sql.syntax.references import named_tables
-from mynode.values.types import has_rows
+from mynode.values.types import has_rows, is_stored
 
 _STAR: Final = re.compile(r'(?:(?:"(?:[^"]|"")*"|\w+)\s*\.\s*)*\*')
 
@@ -77,7 +77,7 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
     names = _column_names(statement, query.columns)
     columns = tuple(map(ViewColumn, names, declared_types(query)))
     for column in columns:
-        if has_rows(column.type):
+        if has_rows(column.type) and not is_stored(column.type):
             raise InvalidTableDefinitionError(
                 f'column "{column.name}" has pseudo-type {column.type}', position=position
             )

@@ -108,12 +108,13 @@ _PATTERNS: Final = [
     (rf'[uU]&{_QUOTED_NAME}"{_UNICODE_TAIL}', _UNICODE_NAME_KIND),
     (r"[uU]&['\"]", kinds.Error),
     (_WORD, _WORD_KIND),
-    (r"[0-9]++(?![\w.])", _INTEGER_KIND),
+    (r"[0-9]++(?!\w|\.(?!\.))", _INTEGER_KIND),
     (rf"{_PLAIN_STRING}(?>(?:{_CONTINUATION}(?:[^']++|'')*+)*)'", _PLAIN_STRING_KIND),
     (r"0[xXoObB]\w*+|(?:[0-9]\w*+(?:\.\w*+)?|\.[0-9]\w*+)(?:(?<=[eE])[+-]\w++)?", _OTHER_NUMBER_KIND),
     (_LINE_COMMENT, _COMMENT_KIND),
     (
-        r"::|=>|:=|&&|@>|<@|<=|>=|<>|!=|<<|->>?|>>|\|\|/|\|\||\|/|!?~~?\*?|#>>?|#-|@[?@]|[-+*/%^<>=;:.\[\]&|#@]",
+        r"\.\.|::|=>|:=|&&|"
+        r"@>|<@|<=|>=|<>|!=|<<|->>?|>>|\|\|/|\|\||\|/|!?~~?\*?|#>>?|#-|@[?@]|[-+*/%^<>=;:.\[\]&|#@]",
         _OPERATOR_KIND,
     ),
     (r"\?|\$[0-9]\w*+", _PARAMETER_KIND),

@@ -337,6 +337,8 @@ class FunctionCall(Located):
         over: for a window function, its window or the name of one.
         names: the names of the last arguments, in named notation: `make_interval(days => 1)`.
         within_group: the order comes from `WITHIN GROUP (ORDER BY order_by)`.
+        schema: given only for user-defined functions.
+        variadic: the last argument is an array with the values of a VARIADIC parameter.
     """
 
     name: str
@@ -349,6 +351,8 @@ class FunctionCall(Located):
     over: Window | Identifier | None = None
     names: tuple[str, ...] = ()
     within_group: bool = False
+    schema: str | None = None
+    variadic: bool = False
 
 
 class RowValue(Located):

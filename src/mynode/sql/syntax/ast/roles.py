@@ -84,11 +84,13 @@ class GrantedObjects(Frozen):
         kind: TABLE, SEQUENCE, SCHEMA or DATABASE, or another word for objects without privileges here.
         names: None for ALL and for future objects.
         schemas: the schemas that contain them; empty means all schemas.
+        routines: for named functions and procedures, the text after ON.
     """
 
     kind: str
     names: tuple[TableName, ...] | None
     schemas: tuple[Identifier, ...] = ()
+    routines: str | None = None
 
 
 class Grant(Located):

@@ -77,6 +77,14 @@ class DropSequence(Located):
 # --- types ----------------------------------------------------------------------------------------------------------
 
 
+class CreateComposite(Located):
+    """`CREATE TYPE name AS (attribute type, ...)`."""
+
+    name: TableName
+    attributes: tuple[tuple[Identifier, TypeName], ...]
+    position: int
+
+
 class CreateEnum(Located):
     """`CREATE TYPE name AS ENUM (labels)`."""
 
@@ -532,6 +540,7 @@ class CommentOn(Located):
 
 SchemaChange: TypeAlias = (
     CreateEnum
+    | CreateComposite
     | AlterType
     | CreateDomain
     | DropType

@@ -68,6 +68,14 @@ TransactionControl: TypeAlias = Begin | Commit | Rollback | Savepoint | Rollback
 
 # --- statements with a plan -----------------------------------------------------------------------------------------
 
+
+class RoutineStatement(Located):
+    """DO, CALL, or a statement about functions, procedures or triggers. `mynode.sql.routines` parses the text."""
+
+    text: str
+    position: int
+
+
 DataStatement: TypeAlias = Query | Insert | Update | Delete | Merge | WithChanges
 
 
@@ -278,5 +286,6 @@ Statement: TypeAlias = (
     | Notify
     | SetConstraints
     | Maintain
+    | RoutineStatement
     | AccessChange
 )

@@ -18,7 +18,7 @@ from mynode.sql.syntax.parser.names import (
     skip_only,
     skip_storage_parameters,
 )
-from mynode.sql.syntax.parser.refused import REFUSED, refuse
+from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines, refuse
 from mynode.sql.syntax.parser.roles import (
     ROLE_WORDS,
     at_owner,
@@ -81,6 +81,8 @@ def parse_alter(
     alterations: list[ast.TableAlteration] = []
     if cursor.symbol == "RENAME":
         alterations.append(_parse_rename(cursor))
+    elif cursor.token.value in ("enable", "disable") and cursor.following.value in ("trigger", "always", "replica"):
+        raise AboutRoutines
     elif at_owner(cursor):
         return parse_owner(cursor, "TABLE", table, position)
     elif cursor.symbol == "SET" and cursor.following.value == "schema":

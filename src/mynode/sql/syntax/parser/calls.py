@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from mynode.base.sql_errors import SqlSyntaxError, UndefinedFunctionError
+from mynode.base.sql_errors import SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY
@@ -85,24 +85,20 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
         cursor.advance()
         return parse_qualified_column(cursor, column, table)
     if cursor.symbol == "(":
-        raise UndefinedFunctionError(
-            f"function {table.value}.{column.value} does not exist",
-            position=table.position,
-            hint="All functions are in the schema pg_catalog.",
-        )
+        return parse_call(cursor, column, table.value)
     return ast.ColumnReference(table.value, column.value, table.position)
 
 
-def parse_call(cursor: Cursor, name: Token) -> ast.Expression:
+def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Expression:
     """`(arguments)` after the name of a function."""
     cursor.advance()
-    if name.value in _CALLS_WITH_WORDS and name.text[0] != '"' and cursor.symbol != ")":
+    if name.value in _CALLS_WITH_WORDS and schema is None and name.text[0] != '"' and cursor.symbol != ")":
         function, spelled = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
         return function_call(function, spelled, name.position)
     arguments: list[ast.Expression] = []
     names: list[str] = []
-    distinct = star = False
+    distinct = star = variadic = False
     if cursor.symbol == "*":
         cursor.advance()
         star = True
@@ -110,9 +106,13 @@ def parse_call(cursor: Cursor, name: Token) -> ast.Expression:
         distinct = cursor.accept("DISTINCT")
         if not distinct:
             cursor.accept("ALL")
-        arguments += _parse_argument(cursor, names)
-        while cursor.accept(","):
-            arguments += _parse_argument(cursor, names)
+        while not arguments or (not variadic and cursor.accept(",")):
+            variadic = cursor.symbol == "VARIADIC" and cursor.accept("VARIADIC")
+            arguments.append(_parse_argument(cursor, names))
+        match arguments[-1]:
+            case ast.ArrayValue(elements) if variadic and elements and not names:
+                if not any(isinstance(element, ast.ArrayValue) for element in elements):
+                    arguments[-1:], variadic = elements, False
     order_by = parse_order_by(cursor) if arguments and cursor.accept_words("ORDER", "BY") else ()
     cursor.expect(")")
     type_name = name.value
@@ -139,25 +139,19 @@ def parse_call(cursor: Cursor, name: Token) -> ast.Expression:
         over,
         tuple(names),
         within_group,
+        schema,
+        variadic,
     )
 
 
-def _parse_argument(cursor: Cursor, names: list[str]) -> tuple[ast.Expression, ...]:
-    """`[name =>] expression`, or `VARIADIC ARRAY[expression, ...]`. Adds the name to `names`."""
-    if cursor.symbol == "VARIADIC":
-        cursor.advance()
-        array = cursor.expression_parser(cursor)
-        if not isinstance(array, ast.ArrayValue) or any(
-            isinstance(element, ast.ArrayValue) for element in array.elements
-        ):
-            raise cursor.unsupported("VARIADIC with anything but a simple ARRAY[...] is")
-        return array.elements
+def _parse_argument(cursor: Cursor, names: list[str]) -> ast.Expression:
+    """`[name =>] expression`. Adds the name to `names`."""
     if cursor.following.symbol in ("=>", ":=") and cursor.at_name():
         names.append(cursor.advance().value)
         cursor.advance()
     elif names:
         raise SqlSyntaxError("positional argument cannot follow named argument", position=cursor.token.position)
-    return (cursor.expression_parser(cursor),)
+    return cursor.expression_parser(cursor)
 
 
 def _within_group(cursor: Cursor) -> tuple[ast.OrderItem, ...]:

@@ -189,6 +189,11 @@ class Cursor:
         yield
         self._parameters_allowed = True
 
+    @property
+    def previous_position(self) -> int:
+        """The position of the last token taken."""
+        return self._previous.position
+
     def text_since(self, position: int) -> str:
         """The text from `position` to the end of the last token taken."""
         return self._text[position - 1 : self._previous.position + len(self._previous.text) - 1]

@@ -7,7 +7,7 @@ from typing import Final
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_columns, parse_table, parse_tables, skip_only
-from mynode.sql.syntax.parser.refused import REFUSED
+from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines
 from mynode.sql.syntax.tokens import END, STRING
 
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
@@ -18,6 +18,8 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
     position = cursor.advance().position
     cursor.expect("ON")
     kind = _COMMENTED.get(cursor.token.value.upper())
+    if cursor.token.value in ("function", "procedure", "routine", "trigger"):
+        raise AboutRoutines
     if kind is None:
         raise cursor.unsupported(f"COMMENT ON {cursor.token.text.upper()} is")
     cursor.advance()

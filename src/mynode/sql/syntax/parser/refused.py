@@ -9,21 +9,13 @@ from typing import Final
 
 from mynode.sql.syntax.parser.cursor import Cursor
 
-_PROGRAM: Final = "Send its statements from your application, in one transaction."
-_FUNCTION: Final = "Compute the value in a view, in a generated column or in your application."
-_TRIGGER: Final = (
-    "Use generated columns, foreign keys with ON DELETE and ON UPDATE, or WITH: "
-    "one statement can change several tables."
-)
+_FUNCTION: Final = "Use a function."
 
 REFUSED: Final = {
-    "CREATE FUNCTION": ("user-defined functions are", _FUNCTION),
-    "CREATE PROCEDURE": ("procedures are", _PROGRAM),
     "CREATE AGGREGATE": ("user-defined aggregates are", "Use array_agg, and compute the result from the array."),
     "CREATE OPERATOR": ("user-defined operators are", _FUNCTION),
     "CREATE CAST": ("user-defined casts are", _FUNCTION),
-    "CREATE TRIGGER": ("triggers are", _TRIGGER),
-    "CREATE EVENT": ("triggers are", _TRIGGER),
+    "CREATE EVENT": ("event triggers are", "Run the statements in your migrations."),
     "CREATE RULE": ("rules are", "Use a view for queries, and change its underlying tables."),
     "CREATE MATERIALIZED": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
@@ -45,10 +37,8 @@ REFUSED: Final = {
         "partitions are",
         "Use one table with an index on the column.",
     ),
-    "CALL": ("CALL is", _PROGRAM),
     "CHECKPOINT": ("CHECKPOINT is", "Nodes write checkpoints automatically."),
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),
-    "DO": ("DO is", _PROGRAM),
     "IMPORT": ("IMPORT is", "Copy the data with COPY."),
     "LOAD": ("LOAD is", None),
     "LOCK": ("LOCK is", "Transactions are serializable without it. To wait for others, use SELECT ... FOR UPDATE."),
@@ -61,8 +51,23 @@ After CREATE, ALTER and DROP, the second word counts, and CREATE stands for all 
 """
 
 
+_OF_ROUTINES: Final = frozenset(
+    ("CALL", "DO", "CREATE FUNCTION", "CREATE PROCEDURE", "CREATE ROUTINE", "CREATE TRIGGER", "CREATE CONSTRAINT")
+)
+
+
+class AboutRoutines(Exception):
+    """Ends the parsing of a statement that has turned out to be an `ast.RoutineStatement`."""
+
+
 def refuse(cursor: Cursor, before: str = "") -> None:
-    """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement."""
-    what, instead = REFUSED.get(f"{before} {cursor.token.value.upper()}".lstrip(), (None, None))
+    """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement.
+
+    Raises `AboutRoutines` if they begin a statement that `mynode.sql.routines` parses.
+    """
+    words = f"{before} {cursor.token.value.upper()}".lstrip()
+    if words in _OF_ROUTINES:
+        raise AboutRoutines
+    what, instead = REFUSED.get(words, (None, None))
     if what is not None:
         raise cursor.unsupported(what, instead)

@@ -9,7 +9,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_cascade, parse_table
 from mynode.sql.syntax.parser.settings import parse_defaults
-from mynode.sql.syntax.tokens import INTEGER, STRING
+from mynode.sql.syntax.tokens import END, INTEGER, STRING
 
 ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _SWITCHES: Final = {
@@ -22,9 +22,8 @@ _SWITCHES: Final = {
 _WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication", "bypassrls", "nobypassrls"})
 _PLURALS: Final = {"tables": "TABLE", "sequences": "SEQUENCE", "schemas": "SCHEMA", "databases": "DATABASE"}
 _KINDS: Final = frozenset(_PLURALS.values())
-_OTHER_KINDS: Final = frozenset(
-    {"domain", "foreign", "function", "language", "large", "parameter", "procedure", "routine", "tablespace", "type"}
-)
+_ROUTINES: Final = ("function", "procedure", "routine")
+_OTHER_KINDS: Final = frozenset({"domain", "foreign", "language", "large", "parameter", "tablespace", "type"})
 
 
 def parse_role(cursor: Cursor) -> ast.Identifier:
@@ -216,6 +215,11 @@ def _parse_objects(cursor: Cursor) -> ast.GrantedObjects:
     kind = "TABLE"
     if cursor.token.value.upper() in _KINDS:
         kind = cursor.advance().value.upper()
+    elif cursor.token.value in _ROUTINES and cursor.following.symbol not in ("TO", "FROM", ",", "."):
+        start = cursor.token.position
+        while cursor.symbol not in ("TO", "FROM", END):
+            cursor.advance()
+        return ast.GrantedObjects("FUNCTION", (), routines=cursor.text_since(start))
     elif cursor.token.value in _OTHER_KINDS:
         raise cursor.unsupported(f"privileges on {cursor.token.text.upper()} are")
     names = [parse_table(cursor)]
@@ -226,6 +230,8 @@ def _parse_objects(cursor: Cursor) -> ast.GrantedObjects:
 
 def _parse_plural(cursor: Cursor) -> str:
     word = cursor.advance().value
+    if word.removesuffix("s") in _ROUTINES:
+        return word.removesuffix("s").upper()
     return _PLURALS.get(word, word.upper())
 
 

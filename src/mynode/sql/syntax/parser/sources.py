@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from mynode.base.sql_errors import SqlSyntaxError, UndefinedFunctionError
+from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import FUNCTION_ONLY
 from mynode.sql.syntax.parser.calls import parse_call
@@ -158,10 +158,9 @@ def _parse_rows_from(cursor: Cursor) -> ast.FunctionTable:
 
 
 def _parse_call(cursor: Cursor, name: ast.TableName) -> ast.FunctionCall:
-    """Parse the arguments of the function `name`."""
-    if name.schema not in (None, *TYPE_SCHEMAS):
-        raise UndefinedFunctionError(f"function {name.schema}.{name.name} does not exist", position=name.position)
-    found = parse_call(cursor, Token(IDENTIFIER, name.name, name.name, name.position))
+    """Parse the arguments of the function `name`, which was the last token."""
+    schema = None if name.schema in TYPE_SCHEMAS else name.schema
+    found = parse_call(cursor, Token(IDENTIFIER, name.name, name.name, cursor.previous_position), schema)
     if not isinstance(found, ast.FunctionCall):
         raise SqlSyntaxError("FROM takes only tables, queries and functions", position=name.position)
     return found

@@ -4,18 +4,34 @@ from __future__ import annotations
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_cascade, parse_column, parse_table, parse_tables, parse_type
+from mynode.sql.syntax.parser.names import (
+    parse_cascade,
+    parse_collation,
+    parse_column,
+    parse_table,
+    parse_tables,
+    parse_type,
+)
 from mynode.sql.syntax.parser.roles import at_owner, parse_role
 from mynode.sql.syntax.parser.tables import parse_stored_expression, parse_table_constraint
 from mynode.sql.syntax.tokens import STRING
 
 
-def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum:
-    """`TYPE name AS ENUM (label, ...)` after CREATE."""
+def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum | ast.CreateComposite:
+    """`TYPE name AS {ENUM (label, ...) | (attribute type, ...)}` after CREATE."""
     cursor.advance()
     name = parse_table(cursor)
+    if cursor.symbol == "AS" and cursor.following.symbol == "(":
+        cursor.advance()
+        attributes: list[tuple[ast.Identifier, ast.TypeName]] = []
+        while cursor.accept("," if attributes else "("):
+            attributes.append((parse_column(cursor), parse_type(cursor)))
+            if cursor.accept("COLLATE"):
+                parse_collation(cursor)
+        cursor.expect(")")
+        return ast.CreateComposite(name, tuple(attributes), position)
     if cursor.symbol != "AS" or cursor.following.value != "enum":
-        raise cursor.unsupported("types other than enumerated types and domains are")
+        raise cursor.unsupported("types other than enumerated types, composite types and domains are")
     cursor.advance()
     cursor.advance()
     cursor.expect("(")

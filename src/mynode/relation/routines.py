@@ -1,0 +1,150 @@
+"""Functions, procedures and triggers as the catalog stores them. `mynode.sql.routines` gives them their meaning.
+
+A routine has a record of its own. A trigger is a part of the record of its table or view, so a statement that writes
+to a table conflicts with the creation of a trigger on it. Both are msgpack arrays of their fields: add new fields at
+the end, with defaults.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import Final, TypeAlias
+
+import msgspec
+
+from mynode.base.frozen import Frozen
+from mynode.relation.roles import EVERYBODY, EXECUTE, SUPERUSER_ID, Grant
+
+TypeReference: TypeAlias = int | tuple[str, bool]
+"""The oid of a type. For the rows of a table or view: its key, and whether an array of rows is meant."""
+
+USUAL_GRANTS: Final = (Grant(EVERYBODY, EXECUTE),)
+
+
+class Parameter(Frozen):
+    """A parameter of a routine.
+
+    Attributes:
+        name: empty if it has none.
+        mode: as in `pg_proc`: i for IN, o for OUT, b for INOUT, v for VARIADIC, t for a column of RETURNS TABLE.
+        default: SQL text.
+    """
+
+    name: str
+    type: TypeReference
+    mode: str = "i"
+    default: str | None = None
+
+    @property
+    def is_input(self) -> bool:
+        """Whether a call gives it a value."""
+        return self.mode in "ibv"
+
+    @property
+    def is_output(self) -> bool:
+        """Whether it is a part of the result."""
+        return self.mode in "obt"
+
+
+class Routine(Frozen):
+    """A function or a procedure.
+
+    Attributes:
+        id: never used again after the routine is dropped.
+        kind: `function` or `procedure`.
+        language: `sql` or `plpgsql`.
+        volatility: i for IMMUTABLE, s for STABLE, v for VOLATILE. Only a volatile routine can write.
+        is_definer: it runs with the privileges of its owner (SECURITY DEFINER).
+        settings: the names and values of the settings that hold while it runs.
+        is_leakproof, parallel, cost, rows: have no effect, and are kept for dumps.
+    """
+
+    id: int
+    schema: str
+    name: str
+    kind: str
+    parameters: tuple[Parameter, ...]
+    result: TypeReference
+    returns_set: bool = False
+    language: str = "plpgsql"
+    body: str = ""
+    volatility: str = "v"
+    is_strict: bool = False
+    is_definer: bool = False
+    settings: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    is_leakproof: bool = False
+    parallel: str = "u"
+    cost: float | None = None
+    rows: float | None = None
+    comment: str | None = None
+    owner: int = SUPERUSER_ID
+    grants: tuple[Grant, ...] = USUAL_GRANTS
+
+    @property
+    def inputs(self) -> list[Parameter]:
+        """The parameters to which a call gives values."""
+        return [parameter for parameter in self.parameters if parameter.is_input]
+
+    @property
+    def outputs(self) -> list[Parameter]:
+        """The parameters that make up the result."""
+        return [parameter for parameter in self.parameters if parameter.is_output]
+
+    @property
+    def signature(self) -> tuple[TypeReference, ...]:
+        """What tells the routines with one name apart."""
+        return tuple(parameter.type for parameter in self.inputs)
+
+
+class Trigger(Frozen):
+    """A trigger on a table or view.
+
+    Attributes:
+        function: the id of its function.
+        timing: BEFORE, AFTER or INSTEAD OF.
+        events: some of INSERT, DELETE, UPDATE and TRUNCATE, in this order.
+        columns: the slots of the columns of UPDATE OF.
+        condition: SQL text of WHEN.
+        condition_columns: the names that `condition` uses for columns, with their slots. A column can be renamed.
+        old_table, new_table: the names of the transition tables.
+        enabled: as in `pg_trigger`: O if enabled, D if disabled, R for replicas only, A for always.
+    """
+
+    id: int
+    name: str
+    function: int
+    timing: str
+    events: tuple[str, ...]
+    for_each_row: bool
+    arguments: tuple[str, ...] = ()
+    columns: tuple[int, ...] = ()
+    condition: str | None = None
+    condition_columns: tuple[tuple[str, int], ...] = ()
+    old_table: str | None = None
+    new_table: str | None = None
+    is_constraint: bool = False
+    deferrable: bool = False
+    deferred: bool = False
+    enabled: str = "O"
+    comment: str | None = None
+
+
+def encode_routine(routine: Routine) -> bytes:
+    """The record of a routine."""
+    return msgspec.msgpack.encode(routine)
+
+
+@lru_cache(1_024)  # Every change of the catalog reads all records again.
+def decode_routine(record: bytes) -> Routine:
+    """The routine of a record."""
+    return msgspec.msgpack.decode(record, type=Routine)
+
+
+def encode_triggers(triggers: tuple[Trigger, ...]) -> bytes | None:
+    """The field with the triggers in the record of a table or view; None if there are none."""
+    return msgspec.msgpack.encode(triggers) if triggers else None
+
+
+def decode_triggers(field: bytes | None) -> tuple[Trigger, ...]:
+    """The inverse of `encode_triggers`."""
+    return () if field is None else msgspec.msgpack.decode(field, type=tuple[Trigger, ...])

@@ -1,0 +1,218 @@
+"""What the routines of one statement share, and what happens around every statement that runs routines.
+
+    Activation   one for a client's statement: its transaction, notices, cursors, and the stack of running routines
+      Running    one for each statement with routines, at any depth: its AFTER triggers that wait for its end
+      Frame      one for each call: its variables (`frames`)
+
+A statement must not see what the functions that it calls write. So if it calls a VOLATILE function, its scans read a
+copy of the transaction from its start (`ExecutionContext.before`), while the functions use the transaction itself.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from mynode.base.errors import MyNodeError
+from mynode.base.limits import MAX_NOTICE_CHARS
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import ObjectInUseError, StatementTooComplexError
+from mynode.relation.catalog import Catalog
+from mynode.relation.roles import USAGE
+from mynode.relation.routines import Routine
+from mynode.relation.schema import Table
+from mynode.sql import plan
+from mynode.sql.binding.names import TableNames
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
+from mynode.sql.execution.deferral import Deferral
+from mynode.sql.plan.result import Completion, Notice
+from mynode.sql.syntax import ast
+from mynode.values.types import Row
+
+if TYPE_CHECKING:
+    from mynode.sql.routines.frames import Frame
+    from mynode.sql.routines.plpgsql.cursors import Cursor
+
+_FRAMES_SHOWN = 20
+_CHARS_PER_NOTICE = 40
+"""What a notice takes besides its texts."""
+
+
+class Activation:
+    """The state of all routines that run for one statement of a client.
+
+    Attributes:
+        context: that of the client's statement.
+        frames: the running routines, the innermost last.
+        cursors: the open cursors by name.
+        changing: the tables of the running statements that change rows.
+        altering: the tables whose definition a running statement changes.
+        allowed: the routines whose privileges were checked, each with the role.
+        memory: counts the rows that routines hold.
+    """
+
+    __slots__ = (
+        *("_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing"),
+        *("context", "cursors", "frames", "memory", "trigger_depth"),
+    )
+
+    def __init__(self, context: ExecutionContext) -> None:
+        self.context = context
+        self.frames: list[Frame] = []
+        self.cursors: dict[str, Cursor] = {}
+        self.changing: list[Table] = []
+        self.altering: list[Table] = []
+        self.allowed: set[tuple[int, str]] = set()
+        self.memory = Memory()
+        self.trigger_depth = 0
+        self._notices: list[Notice] = []
+        self._notice_chars = self._left_out = 0
+
+    def notify(self, notice: Notice) -> None:
+        """Add a notice for the client. Beyond `MAX_NOTICE_CHARS`, notices are only counted."""
+        self._notice_chars += len(notice.message) + len(notice.detail or "") + _CHARS_PER_NOTICE
+        if self._notice_chars <= MAX_NOTICE_CHARS:
+            self._notices.append(notice)
+        else:
+            self._left_out += 1
+
+    def notices(self) -> tuple[Notice, ...]:
+        """All notices so far."""
+        if not self._left_out:
+            return tuple(self._notices)
+        return *self._notices, Notice(f"{self._left_out:,} more notices were left out", "01000", "WARNING")
+
+    def stack(self) -> str:
+        """The running routines with their lines, the innermost first."""
+        return "\n".join(frame.place() for frame in reversed(self.frames[-_FRAMES_SHOWN:]))
+
+    def check_tables_in_use(self, catalog: Catalog) -> None:
+        """Raises `ObjectInUseError` if a routine has changed a table under a statement that is writing to it."""
+        for table in (*self.changing, *self.altering):
+            now = catalog.tables.get(table.key)
+            if now is None or _layout(now) != _layout(table):
+                raise in_use(table)
+
+
+def _layout(table: Table) -> object:
+    columns = [(column.slot, column.type, column.not_null) for column in table.columns]
+    return table.id, columns, table.primary_key, table.indexes, table.checks, table.foreign_keys
+
+
+def in_use(table: Table) -> ObjectInUseError:
+    """The error for a routine that interferes with the statement that called it."""
+    return ObjectInUseError(f'cannot change "{table.name}" because it is being used by active queries in this session')
+
+
+class Running:
+    """One running statement that calls functions or fires triggers.
+
+    Attributes:
+        after_rows, after_statement: the AFTER triggers that wait for its end.
+        begun: the transition tables of each table and event whose BEFORE statement triggers have fired.
+    """
+
+    __slots__ = ("activation", "after_rows", "after_statement", "begun")
+
+    def __init__(self, activation: Activation) -> None:
+        self.activation = activation
+        self.after_rows: deque[Callable[[], object]] = deque()
+        self.after_statement: deque[Callable[[], object]] = deque()
+        self.begun: dict[tuple[str, str], Any] = {}
+
+    def finish(self) -> None:
+        """Fire the AFTER triggers."""
+        for waiting in (self.after_rows, self.after_statement):
+            while waiting:
+                pause_if_due()
+                waiting.popleft()()
+
+
+def running_in(context: ExecutionContext) -> Running:
+    """The statement's state. It is created here for expressions outside of plans, such as the arguments of EXECUTE."""
+    if context.routines is None:
+        context.routines = Running(Activation(context))
+    return context.routines
+
+
+def with_routines(
+    execute: Execute,
+    node: plan.Plan,
+    tree: ast.Statement,
+    tables: TableNames,
+    calls: Sequence[tuple[Routine, ast.FunctionCall]],
+) -> Execute:
+    """Wrap a statement that calls functions or fires triggers."""
+    need_schemas(tree, calls, tables)
+    calls_writers = any(routine.volatility == "v" for routine, _ in calls)
+    is_query = isinstance(node, plan.Select)
+    freezes = calls_writers and bool(tables.used)
+    changing = list(tables.used.values()) if isinstance(node, plan.DataPlan | plan.Explain) and not is_query else []
+    altering = [node.table] if isinstance(node, plan.AlterTable) and node.table is not None else []
+
+    def to_end(context: ExecutionContext, running: Running, batches: list[list[Row]]) -> Completion:
+        activation = running.activation
+        if freezes:
+            context.before = context.transaction.at_present()
+        outer = activation.changing, activation.altering
+        activation.changing, activation.altering = outer[0] + changing, outer[1] + altering
+        try:
+            execution = execute(context)
+            while True:
+                batches.append(next(execution))
+                context.memory.keep(batches[-1])
+        except StopIteration as ended:
+            completion: Completion = ended.value
+            running.finish()
+            return completion
+        finally:
+            activation.changing, activation.altering = outer
+
+    def run(context: ExecutionContext) -> Execution:
+        is_outermost = context.routines is None
+        activation = Activation(context) if context.routines is None else context.routines.activation
+        running = context.routines = Running(activation)
+        own_deferral = Deferral() if context.deferral is None else None
+        context.deferral = context.deferral or own_deferral
+        batches: list[list[Row]] = []
+        with _reporting(activation):
+            if is_query and not calls_writers:
+                completion = yield from execute(context)
+            else:  # No row leaves before the statement can no longer be run again.
+                completion = to_end(context, running, batches)
+            if own_deferral is not None and own_deferral.has_notes:
+                own_deferral.fire_triggers(context, at_end=True)
+                own_deferral.check(context.transaction, context.unrecorded_catalog(), at_end=True)
+        yield from batches
+        return replace(completion, notices=completion.notices + activation.notices()) if is_outermost else completion
+
+    return run
+
+
+@contextmanager
+def _reporting(activation: Activation) -> Iterator[None]:
+    try:
+        yield
+    except MyNodeError as error:
+        error.notices = activation.notices() if not activation.frames else ()
+        raise
+    except RecursionError:
+        raise too_deep() from None
+
+
+def too_deep() -> StatementTooComplexError:
+    """The error for endless recursion."""
+    return StatementTooComplexError(
+        "stack depth limit exceeded", hint="Check for a function or trigger that calls itself without end."
+    )
+
+
+def need_schemas(tree: object, calls: Sequence[tuple[Routine, ast.FunctionCall]], tables: TableNames) -> None:
+    """Note that the calls in the statement's own text need USAGE on the schemas of their routines."""
+    written = {id(node) for node in ast.walk(tree) if isinstance(node, ast.FunctionCall)} if calls else ()
+    for routine, call in calls:
+        if id(call) in written and routine.schema in tables.catalog.schemas:
+            tables.need(USAGE, tables.catalog.schemas[routine.schema])

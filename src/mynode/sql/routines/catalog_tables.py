@@ -1,0 +1,273 @@
+"""What routines and triggers add to `pg_catalog` and `information_schema`, and the functions that describe them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import AmbiguousFunctionError, SqlError
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import RelationKey
+from mynode.relation.routines import Routine, Trigger, TypeReference
+from mynode.relation.schema import Column, Table, View
+from mynode.sql.catalog.access_tables import access_list
+from mynode.sql.catalog.filling import Filling
+from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects, checksum_oids
+from mynode.sql.catalog.types import facts_of
+from mynode.sql.routines import texts
+from mynode.sql.routines.data_types import PSEUDO_TYPES, referenced_type, type_text, user_type
+from mynode.sql.routines.definitions import find_routine
+from mynode.sql.routines.dependents import all_triggers, types_of
+from mynode.sql.routines.resolution import named
+from mynode.sql.routines.settings import as_text
+from mynode.sql.routines.syntax import parse_signature_text
+from mynode.values.arrays import Vector
+from mynode.values.types import Row, SqlType, type_of_oid
+
+_PROC, _TRIGGER, _TYPE, _CLASS, _NAMESPACE = 1255, 2620, 1247, 1259, 2615
+"""The oids of the system tables."""
+_LANGUAGES: Final = {"sql": 14, "plpgsql": 13_560}
+_BITS: Final = {"BEFORE": 2, "INSERT": 4, "DELETE": 8, "UPDATE": 16, "TRUNCATE": 32, "INSTEAD OF": 64, "AFTER": 0}
+_MODES: Final = {"i": "IN", "v": "IN", "o": "OUT", "t": "OUT", "b": "INOUT"}
+
+
+def _row_types(objects: CatalogObjects) -> dict[tuple[str, bool], int]:
+    """Oids for the row types of tables and views, and their arrays. Only those that routines use have one."""
+
+    def oids() -> dict[tuple[str, bool], int]:
+        routines = objects.catalog.routines.values()
+        keys = {each[0] for routine in routines for each in types_of(routine) if isinstance(each, tuple)}
+        found = checksum_oids(("row type", key, brackets) for key in keys for brackets in ("", "[]"))
+        return {(key, bool(brackets)): oid for (_, key, brackets), oid in found.items()}
+
+    return objects.kept(_row_types, oids)
+
+
+def _type_oid(reference: TypeReference, objects: CatalogObjects) -> int:
+    return reference if isinstance(reference, int) else _row_types(objects)[reference]
+
+
+def _routines(objects: CatalogObjects) -> Iterator[Row]:
+    for routine in with_pauses(objects.catalog.routines.values()):
+        parameters, inputs = routine.parameters, routine.inputs
+        has_modes = any(each.mode != "i" for each in parameters)
+        defaults = [each.default for each in inputs if each.default is not None]
+        variadic = [referenced_type(each.type, objects.catalog).type.element for each in inputs if each.mode == "v"]
+        yield (
+            *(FIRST_ID + routine.id, routine.name, objects.schemas[routine.schema], routine.owner),
+            *(_LANGUAGES[routine.language], routine.cost or 100.0, routine.rows or 1000.0 * routine.returns_set),
+            *(next((each.oid if each else 2283 for each in variadic), 0), routine.kind[0], routine.is_definer),
+            *(routine.is_leakproof, routine.is_strict, routine.returns_set, routine.volatility, routine.parallel),
+            *(len(inputs), len(defaults), _type_oid(routine.result, objects)),
+            Vector(_type_oid(each.type, objects) for each in inputs),
+            tuple(_type_oid(each.type, objects) for each in parameters) if has_modes else None,
+            tuple(each.mode for each in parameters) if has_modes else None,
+            tuple(each.name for each in parameters) if any(each.name for each in parameters) else None,
+            *(", ".join(defaults) or None, routine.body),
+            tuple(f"{name}={as_text(name, values)}" for name, values in routine.settings) or None,
+            access_list(routine, objects),
+        )
+
+
+def _numbers(relation: Table | View, slots: tuple[int, ...]) -> list[int]:
+    numbers = {column.slot: number for number, column in enumerate(relation.columns, 1) if isinstance(column, Column)}
+    return [numbers[slot] for slot in slots]
+
+
+def _triggers(objects: CatalogObjects) -> Iterator[Row]:
+    for relation, trigger in with_pauses(all_triggers(objects.catalog)):
+        kind = trigger.for_each_row + sum(_BITS[word] for word in (trigger.timing, *trigger.events))
+        yield (
+            *(FIRST_ID + trigger.id, objects.oid_of(relation.key), trigger.name, FIRST_ID + trigger.function, kind),
+            *(trigger.enabled, trigger.deferrable, trigger.deferred, len(trigger.arguments)),
+            Vector(_numbers(relation, trigger.columns)),
+            b"".join(argument.encode() + b"\0" for argument in trigger.arguments),
+            *(texts.condition_text(trigger, relation), trigger.old_table, trigger.new_table),
+        )
+
+
+def _types(objects: CatalogObjects) -> Iterator[Row]:
+    oids, catalog = _row_types(objects), objects.catalog
+    for (key, is_array), oid in oids.items():
+        relation = catalog.tables.get(RelationKey(key)) or catalog.views[RelationKey(key)]
+        home = objects.schemas[relation.schema], relation.owner, -1, True, ",", -1
+        if is_array:
+            yield oid, f"_{relation.name}", *home, "b", "A", 0, oids[key, False], 0
+        else:
+            yield oid, relation.name, *home, "c", "C", objects.oid_of(relation.key), 0, oids[key, True]
+
+
+def _comments(objects: CatalogObjects) -> Iterator[Row]:
+    commented: list[Routine | Trigger] = [*objects.catalog.routines.values()]
+    commented += [trigger for _, trigger in all_triggers(objects.catalog)]
+    for each in commented:
+        if each.comment is not None:
+            yield FIRST_ID + each.id, _PROC if isinstance(each, Routine) else _TRIGGER, 0, each.comment
+
+
+def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
+    for routine in with_pauses(objects.catalog.routines.values()):
+        yield _PROC, FIRST_ID + routine.id, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
+        for each in types_of(routine):
+            if isinstance(each, tuple):
+                yield _PROC, FIRST_ID + routine.id, _CLASS, objects.oid_of(RelationKey(each[0])), 0, "n"
+            elif (own := user_type(each, objects.catalog)) is not None:
+                yield _PROC, FIRST_ID + routine.id, _TYPE, own[1].oid, 0, "n"
+    for relation, trigger in with_pauses(all_triggers(objects.catalog)):
+        yield _TRIGGER, FIRST_ID + trigger.id, _PROC, FIRST_ID + trigger.function, 0, "n"
+        yield _TRIGGER, FIRST_ID + trigger.id, _CLASS, objects.oid_of(relation.key), 0, "a"
+
+
+# --- information_schema -----------------------------------------------------------------------------------------------
+
+
+def _specific(routine: Routine, catalog: Catalog) -> Row:
+    return catalog.database_name, routine.schema, f"{routine.name}_{FIRST_ID + routine.id}"
+
+
+def _data_type(reference: TypeReference, catalog: Catalog) -> Row:
+    """The name in standard SQL, and the type's own name."""
+    text = type_text(reference, catalog)
+    if text.endswith("[]"):
+        return "ARRAY", f"_{facts_of(known.element).name}" if (
+            known := _built_in(reference)
+        ) and known.element else None
+    if (known := _built_in(reference)) is not None:
+        return text, facts_of(known).name
+    return text if reference in PSEUDO_TYPES else "USER-DEFINED", text.rpartition(".")[2].strip('"')
+
+
+def _built_in(reference: TypeReference) -> SqlType | None:
+    return type_of_oid(reference) if isinstance(reference, int) and reference not in PSEUDO_TYPES else None
+
+
+def _standard_routines(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for routine in with_pauses(catalog.routines.values()):
+        yield (
+            *(*_specific(routine, catalog), catalog.database_name, routine.schema, routine.name, routine.kind.upper()),
+            *((None, None) if routine.kind == "procedure" else _data_type(routine.result, catalog)),
+            *("SQL" if routine.language == "sql" else "EXTERNAL", routine.body, routine.language.upper(), "GENERAL"),
+            *("YES" if routine.volatility == "i" else "NO", "MODIFIES", "YES" if routine.is_strict else "NO"),
+            "DEFINER" if routine.is_definer else "INVOKER",
+        )
+
+
+def _standard_parameters(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for routine in with_pauses(catalog.routines.values()):
+        for number, each in enumerate(routine.parameters, 1):
+            yield (
+                *(*_specific(routine, catalog), number, _MODES[each.mode], "NO", "NO", each.name or None),
+                *(*_data_type(each.type, catalog), each.default),
+            )
+
+
+def _standard_triggers(objects: CatalogObjects) -> Iterator[Row]:
+    catalog, earlier = objects.catalog, Counter[object]()
+    for relation, trigger in with_pauses(all_triggers(catalog)):
+        home = catalog.database_name, relation.schema
+        for event in (event for event in trigger.events if event != "TRUNCATE"):
+            kind = relation.key, event, trigger.timing, trigger.for_each_row
+            earlier[kind] += 1
+            yield (
+                *(*home, trigger.name, event, *home, relation.name, earlier[kind]),
+                *(texts.condition_text(trigger, relation), texts.action_text(trigger, catalog)),
+                *("ROW" if trigger.for_each_row else "STATEMENT", trigger.timing, trigger.old_table, trigger.new_table),
+            )
+
+
+_SPECIFIC: Final = "specific_catalog specific_schema specific_name"
+
+FILLINGS: Final[Mapping[str, Filling]] = {
+    "pg_catalog.pg_proc": Filling(
+        "oid proname pronamespace proowner prolang procost prorows provariadic prokind prosecdef proleakproof "
+        "proisstrict proretset provolatile proparallel pronargs pronargdefaults prorettype proargtypes proallargtypes "
+        "proargmodes proargnames proargdefaults prosrc proconfig proacl",
+        _routines,
+    ),
+    "pg_catalog.pg_trigger": Filling(
+        "oid tgrelid tgname tgfoid tgtype tgenabled tgdeferrable tginitdeferred tgnargs tgattr tgargs tgqual "
+        "tgoldtable tgnewtable",
+        _triggers,
+    ),
+    "pg_catalog.pg_type": Filling(
+        "oid typname typnamespace typowner typlen typisdefined typdelim typtypmod typtype typcategory typrelid "
+        "typelem typarray",
+        _types,
+    ),
+    "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
+    "pg_catalog.pg_depend": Filling("classid objid refclassid refobjid refobjsubid deptype", _dependencies),
+    "information_schema.routines": Filling(
+        f"{_SPECIFIC} routine_catalog routine_schema routine_name routine_type data_type type_udt_name routine_body "
+        "routine_definition external_language parameter_style is_deterministic sql_data_access is_null_call "
+        "security_type",
+        _standard_routines,
+    ),
+    "information_schema.parameters": Filling(
+        f"{_SPECIFIC} ordinal_position parameter_mode is_result as_locator parameter_name data_type udt_name "
+        "parameter_default",
+        _standard_parameters,
+    ),
+    "information_schema.triggers": Filling(
+        "trigger_catalog trigger_schema trigger_name event_manipulation event_object_catalog event_object_schema "
+        "event_object_table action_order action_condition action_statement action_orientation action_timing "
+        "action_reference_old_table action_reference_new_table",
+        _standard_triggers,
+    ),
+}
+"""The additional rows of system tables."""
+
+
+# --- functions --------------------------------------------------------------------------------------------------------
+
+
+def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = False) -> str | None:
+    """A text about a routine, a trigger or a row type; None if there is none with this oid.
+
+    Args:
+        what: the end of the name of a function such as `pg_get_functiondef`, or a type such as `regproc`.
+    """
+    catalog = objects.catalog
+    if what == "regtype":
+        return next((type_text(key, catalog) for key, each in _row_types(objects).items() if each == oid), None)
+    if what == "triggerdef":
+        triggers = objects.kept(_TRIGGER, lambda: {FIRST_ID + each[1].id: each for each in all_triggers(catalog)})
+        if oid not in triggers:
+            return None
+        relation, trigger = triggers[oid]
+        return texts.trigger_definition(trigger, relation, catalog, pretty=pretty)
+    routine = catalog.routines.get(oid - FIRST_ID)
+    if routine is None:
+        return None
+    match what:
+        case "functiondef":
+            return texts.routine_definition(routine, catalog)
+        case "function_result":
+            return texts.result_text(routine, catalog)
+        case "regproc":
+            return texts.name_text(routine)
+        case "regprocedure":
+            return texts.signature_text(routine, catalog)
+    return texts.parameters_text(routine, catalog, with_defaults=what == "function_arguments")
+
+
+def routine_oid(text: str, catalog: Catalog) -> int | None:
+    """The oid of the routine that a text such as `f` or `f(integer)` names, if there is one."""
+    try:
+        return FIRST_ID + find_routine(parse_signature_text(text), "routine", catalog).id
+    except AmbiguousFunctionError:
+        raise
+    except SqlError:
+        return None
+
+
+def is_visible_routine(oid: int, catalog: Catalog) -> bool:
+    """Whether a call without a schema can reach the routine. Built-in functions always are."""
+    routine = catalog.routines.get(oid - FIRST_ID)
+    if routine is None:
+        return True
+    same = (each for each in named(None, routine.name, catalog) if each.signature == routine.signature)
+    return next(same, None) is routine

@@ -1,0 +1,202 @@
+"""INSERT, UPDATE and DELETE during which routines run: triggers, or functions in any of their expressions.
+
+A routine can read and write the table between two rows. So unlike in `execution.changes`, the rows to change are found
+first, each is written with all its index entries before the next, and a row that a routine has changed meanwhile is an
+error. As in PostgreSQL, `SET id = id + 1` can therefore collide with the next row.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import TriggeredDataChangeError
+from mynode.relation.references import Reference
+from mynode.relation.rows import TableRows
+from mynode.sql import plan
+from mynode.sql.execution.changes import finish, microseconds
+from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
+from mynode.sql.execution.foreign_keys import CascadedTable, Consequences, ForeignKeys
+from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
+from mynode.sql.execution.output import Returning
+from mynode.sql.execution.row_checks import RowCheck, row_check
+from mynode.sql.plan.result import Completion
+from mynode.sql.routines.triggers import Firing
+from mynode.values.records import Record
+from mynode.values.types import Row
+
+
+class _Writer:
+    """Writes single rows of one table, with their triggers."""
+
+    __slots__ = ("_check", "_consequences", "_context", "_rows")
+
+    def __init__(
+        self, rows: TableRows, check: RowCheck, consequences: Consequences | None, context: ExecutionContext
+    ) -> None:
+        self._rows = rows
+        self._check = check
+        self._consequences = consequences
+        self._context = context
+
+    def checked(self, row: Row) -> Row:
+        """The row with its generated columns. Raises the errors of its constraints."""
+        return self._check([row], self._context)[0]
+
+    def insert(self, row: Row, firing: Firing) -> bytes:
+        """Write a checked row. Returns its key."""
+        rows, transaction = self._rows, self._context.transaction
+        if rows.table.primary_key is not None:
+            key = rows.insert(transaction, row)
+        else:
+            key = rows.row_ids(transaction, microseconds(self._context.now))(0)
+            rows.insert_at(transaction, key, row)
+        if self._consequences is not None:
+            self._consequences.inserted(rows.table.id, key, row)
+        firing.after(None, row)
+        return key
+
+    def change(self, key: bytes, record: bytes | None, new: Row | None, firing: Firing) -> tuple[bytes, Row] | None:
+        """Update the row that had this record, or delete it if `new` is None.
+
+        Returns the key and the row that was written or deleted; None if a trigger skips it.
+        """
+        rows, transaction, consequences = self._rows, self._context.transaction, self._consequences
+        old = rows.decode(self._unchanged(key, record, new))
+        row = firing.before(old, new)
+        if row is None:
+            return None
+        row = row if new is None else self.checked(row)
+        self._unchanged(key, record, new)
+        if new is None:
+            rows.remove(transaction, key)
+            if consequences is not None:
+                consequences.deleted(rows.table.id, old)
+        else:
+            key = replace_row(rows, transaction, key, row)
+            if consequences is not None:
+                consequences.updated(rows.table.id, key, old, row)
+        firing.after(old, None if new is None else row)
+        return key, row
+
+    def _unchanged(self, key: bytes, record: bytes | None, new: Row | None) -> bytes:
+        if record is None or self._context.transaction.read_again(key) != record:
+            raise TriggeredDataChangeError(
+                f"tuple to be {'deleted' if new is None else 'updated'} was already modified by an operation "
+                "triggered by the current command",
+                hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
+            )
+        return record
+
+
+def change(
+    node: plan.ChangePlan,
+    rows: TableRows | None,
+    source: Batches,
+    foreign_keys: ForeignKeys | None,
+    returning: Returning | None,
+    on_conflict: PerRow | None,
+) -> Execute:
+    """The function that executes the change. `rows` is None for a view; `on_conflict` computes DO UPDATE."""
+    event = type(node).__name__.upper()
+    assigned = node.assigned if isinstance(node, plan.Update) else ()
+    check = (lambda given, _: given) if isinstance(node, plan.Delete) else row_check(node.rules)
+
+    def run(context: ExecutionContext) -> Execution:
+        found: list[Row] = []
+        for batch in source(context):
+            context.memory.keep(batch)
+            found += batch
+        consequences = None if foreign_keys is None else foreign_keys.begin(context)
+        if rows is None:
+            written = _instead(node, found, Firing(node.table, event, assigned, context))
+        elif isinstance(node, plan.Insert):
+            written = _inserted(node, found, rows, _Writer(rows, check, consequences, context), on_conflict, context)
+        else:
+            written = _changed(node, found, _Writer(rows, check, consequences, context), context)
+        count, returned = 0, list[Row]()
+        for row in written:
+            count += 1
+            if returning is not None:
+                returned += returning.of([row], context)
+        yield from finish(consequences, returning, returned)
+        return Completion(f"INSERT 0 {count}" if event == "INSERT" else f"{event} {count}", count)
+
+    return run
+
+
+def _inserted(
+    node: plan.Insert,
+    found: Sequence[Row],
+    rows: TableRows,
+    writer: _Writer,
+    on_conflict: PerRow | None,
+    context: ExecutionContext,
+) -> Iterator[Row]:
+    clause, transaction = node.on_conflict, context.transaction
+    inserting = Firing(node.table, "INSERT", (), context)
+    updating = Firing(node.table, "UPDATE", clause.update.assigned, context) if clause and clause.update else None
+    find = clause and conflict_finder(rows, clause.constraints, only_whether=on_conflict is None)
+    touched: set[bytes] = set()
+    for proposed in found:
+        pause_if_due()
+        row = inserting.before(None, proposed)
+        if row is None:
+            continue
+        row = writer.checked(row)
+        present = find(transaction, row) if find else None
+        if present is None:
+            touched.add(writer.insert(row, inserting))
+            yield row
+        elif on_conflict is not None and updating is not None:
+            if present in touched:
+                raise changed_twice()
+            record = transaction.read_again(present)
+            for new in on_conflict([(*rows.read_again(transaction, present), *row)], context):
+                if (done := writer.change(present, record, new, updating)) is not None:
+                    touched.update((present, done[0]))
+                    yield done[1]
+
+
+def _changed(
+    node: plan.Update | plan.Delete, found: Sequence[Row], writer: _Writer, context: ExecutionContext
+) -> Iterator[Row]:
+    width, is_update = len(node.table.columns), isinstance(node, plan.Update)
+    keys = [key if isinstance(key := row[width], bytes) else unreachable("it is a key") for row in with_pauses(found)]
+    records = list(map((context.before or context.transaction).read_again, with_pauses(keys)))
+    assigned = node.assigned if isinstance(node, plan.Update) else ()
+    firing = Firing(node.table, "UPDATE" if is_update else "DELETE", assigned, context)
+    for row, key, record in zip(found, keys, records, strict=True):
+        pause_if_due()
+        if (done := writer.change(key, record, row[:width] if is_update else None, firing)) is not None:
+            yield done[1] + row[width:]
+
+
+def _instead(node: plan.ChangePlan, found: Sequence[Row], firing: Firing) -> Iterator[Row]:
+    """The rows that the INSTEAD OF triggers of a view return. A row has its old values in the place of a key."""
+    width = len(node.table.columns)
+    for row in found:
+        pause_if_due()
+        old = row[width] if len(row) > width else None
+        new = None if isinstance(node, plan.Delete) else row[:width]
+        if (returned := firing.before(old.values if isinstance(old, Record) else None, new)) is not None:
+            yield returned + row[width:]
+
+
+def cascade(
+    context: ExecutionContext,
+    consequences: Consequences,
+    table: CascadedTable,
+    reference: Reference,
+    changes: Sequence[tuple[bytes, Row, Row | None]],
+) -> None:
+    """Carry out the action of a foreign key on a table with triggers. A change has the key, the old and the new row."""
+    if not changes:
+        return
+    writer = _Writer(table.rows, table.check, consequences, context)
+    records = [context.transaction.read_again(key) for key, _, _ in with_pauses(changes)]
+    firing = Firing(table.rows.table, "DELETE" if changes[0][2] is None else "UPDATE", reference.child_columns, context)
+    for (key, _, new), record in zip(changes, records, strict=True):
+        pause_if_due()
+        writer.change(key, record, new, firing)

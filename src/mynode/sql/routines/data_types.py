@@ -1,0 +1,293 @@
+"""The types of parameters, results and variables, and the conversion of values to them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final, TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import (
+    DatatypeMismatchError,
+    UndefinedColumnError,
+    UndefinedTableError,
+    UndefinedTypeError,
+)
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import RelationKey, search_path
+from mynode.relation.routines import TypeReference
+from mynode.relation.schema import Column, Table, UserType, View, ViewColumn
+from mynode.sql.binding.binder import check_condition
+from mynode.sql.binding.coercion import coerce
+from mynode.sql.binding.domains import in_domain
+from mynode.sql.binding.names import TableNames, domain_named, resolve_type, shown, use_types, user_type_with_schema
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.plan.expressions import ColumnValue, Expression
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
+from mynode.values.casts import CastLevel
+from mynode.values.records import Record
+from mynode.values.types import (
+    RECORD,
+    REGCLASS,
+    TEXT,
+    VOID,
+    ObjectId,
+    Row,
+    SqlType,
+    Value,
+    array_of,
+    python_types,
+    record_of,
+    type_of_oid,
+    type_of_python,
+)
+
+TRIGGER: Final = 2279
+REFCURSOR: Final = 1790
+ANY_ELEMENTS: Final = {2283: "anyelement", 2776: "anynonarray", 3500: "anyenum"}
+ANY_COMPATIBLES: Final = {5077: "anycompatible", 5079: "anycompatiblenonarray"}
+ANY_ARRAYS: Final = {2277: "anyarray", 5078: "anycompatiblearray"}
+POLYMORPHIC: Final = ANY_ELEMENTS | ANY_COMPATIBLES | ANY_ARRAYS
+PSEUDO_TYPES: Final = {
+    **POLYMORPHIC,
+    VOID.oid: "void",
+    RECORD.oid: "record",
+    TRIGGER: "trigger",
+    REFCURSOR: "refcursor",
+}
+"""The names of the types that no column can have, by their oids."""
+_PSEUDO_OIDS: Final = {name: oid for oid, name in PSEUDO_TYPES.items()}
+
+_Convert: TypeAlias = Callable[[Value, ExecutionContext], Value]
+
+
+class TypeOf(Frozen):
+    """`table.column%TYPE` or `table%ROWTYPE`."""
+
+    names: tuple[str, ...]
+    is_row: bool
+
+
+WrittenType: TypeAlias = ast.TypeName | TypeOf
+
+
+class DataType:
+    """A type with everything that an assignment enforces.
+
+    Attributes:
+        declared: the type with its modifiers.
+        type: the type of expressions.
+        names, fields: the names and the types of a row's entries.
+    """
+
+    __slots__ = ("_converters", "declared", "domain", "fields", "names", "type")
+
+    def __init__(self, declared: SqlType, domain: UserType | None = None, fields: Sequence[DataType] = ()) -> None:
+        self.declared = declared
+        self.type = declared.base
+        self.domain = domain
+        self.names = tuple(name for name, _ in declared.fields)
+        self.fields = fields or [DataType(field) for _, field in declared.fields]
+        self._converters: dict[SqlType, _Convert] = {}
+
+    def convert(self, value: Value, source: SqlType, context: ExecutionContext) -> Value:
+        """The value after an assignment: by a cast if there is one, otherwise through its text."""
+        if self.domain is None and (value is None or source is self.declared):
+            return value
+        if isinstance(value, Record) and (self.fields or self.type is RECORD):
+            return self.row(value.values, field_types(value, source), context) if self.fields else value
+        if self.type is RECORD:
+            raise DatatypeMismatchError("cannot assign non-composite value to a record variable")
+        convert = self._converters.get(source)
+        if convert is None:
+            use_types(context.unrecorded_catalog())
+            convert = self._converters[source] = self._converter(source)
+        return convert(value, context)
+
+    def row(self, values: Row, types: Sequence[SqlType], context: ExecutionContext) -> Record:
+        """A row of this type. Entries without a value are NULL, and surplus values are left out."""
+        given = [*zip(values, types, strict=True), *[(None, TEXT)] * (len(self.fields) - len(values))]
+        pairs = with_pauses(zip(self.fields, given, strict=False))
+        return Record(self.names, tuple([field.convert(value, type_, context) for field, (value, type_) in pairs]))
+
+    def _converter(self, source: SqlType) -> _Convert:
+        ids = ColumnIds()
+        column = ids.column("value", source, nullable=True)
+
+        def cast(value: Expression, target: SqlType, level: CastLevel) -> Expression | None:
+            return coerce(value, target, level, ParameterTypes({}), 0)
+
+        converted = cast(ColumnValue(column), self.declared, CastLevel.ASSIGNMENT)
+        if converted is None:
+            text = cast(ColumnValue(column), TEXT, CastLevel.EXPLICIT)
+            read = text and cast(text, self.type, CastLevel.EXPLICIT)
+            converted = read and cast(read, self.declared, CastLevel.ASSIGNMENT)
+        if converted is None:
+            raise DatatypeMismatchError(f"cannot convert a value of type {source} to {self.declared}")
+        compute = Compiler((column,)).rows(None, (in_domain(converted, self.domain, ids, check_condition),))
+        return lambda value, context: compute(((value,),), context)[0][0]
+
+
+def field_types(row: Record, type_: SqlType) -> list[SqlType]:
+    """The types of a row's entries. The values must tell them if the row is only known to be a `record`."""
+    return [field for _, field in type_.fields] if type_.fields else list(map(_type_of_value, row.values))
+
+
+def _type_of_value(value: Value) -> SqlType:
+    if isinstance(value, Record):
+        return record_type(value.names, field_types(value, RECORD))
+    if isinstance(value, ObjectId):
+        return REGCLASS
+    first = next((each for each in value if each is not None), None) if isinstance(value, tuple) else None
+    if isinstance(first, Record | ObjectId):
+        return array_of(_type_of_value(first)) or TEXT
+    return type_of_python(python_types((value,))[0]) or TEXT
+
+
+def record_type(names: Sequence[str], types: Sequence[SqlType]) -> SqlType:
+    """The type of rows with these entries."""
+    return record_of(tuple(zip(names, types, strict=True)))
+
+
+def row_of(names: Sequence[str], fields: Sequence[DataType]) -> DataType:
+    """The type of rows with these entries."""
+    return DataType(record_type(names, [field.type for field in fields]), None, fields)
+
+
+def rows_of(relation: Table | View) -> DataType:
+    """The type of the rows of a table or view."""
+    return row_of([column.name for column in relation.columns], list(map(_of_column, relation.columns)))
+
+
+def _of_column(column: Column | ViewColumn) -> DataType:
+    return DataType(column.type, column.domain if isinstance(column, Column) else None)
+
+
+# --- types as they are written ----------------------------------------------------------------------------------------
+
+
+def written_type(written: WrittenType, catalog: Catalog) -> DataType:
+    """The type of a variable. Raises `SqlError` if there is no such type."""
+    key = (DataType, written, search_path())
+    found: DataType | None = catalog.derived.get(key)
+    if found is None:
+        use_types(catalog)
+        if isinstance(written, TypeOf) and not written.is_row:
+            found = _of_column(_column(written, catalog))
+        elif isinstance(written, ast.TypeName) and written.arguments:
+            found = DataType(resolve_type(written))
+        else:
+            found = referenced_type(reference_to(written, catalog), catalog)
+        catalog.derived[key] = found
+    return found
+
+
+def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
+    """The type as the catalog stores it for a routine: without modifiers. Raises `SqlError`."""
+    if isinstance(written, TypeOf):
+        if written.is_row:
+            return _relation(written.names, catalog).key, False
+        column = _column(written, catalog)
+        return column.domain.oid if isinstance(column, Column) and column.domain else column.type.oid
+    if written.schema is None and written.name in _PSEUDO_OIDS and not written.is_array:
+        return _PSEUDO_OIDS[written.name]
+    if (domain := domain_named(written)) is not None:
+        return domain.oid
+    tables = TableNames(catalog)
+    key = tables.key(ast.TableName(written.schema, written.name, written.position))
+    is_relation = (key in catalog.tables or key in catalog.views) and user_type_with_schema(written) is None
+    try:
+        found = resolve_type(written)
+    except UndefinedTypeError:
+        if not is_relation:
+            raise
+        return key, written.is_array
+    return (key, written.is_array) if is_relation and (found.element or found).fields else found.oid
+
+
+def _relation(names: Sequence[str], catalog: Catalog) -> Table | View:
+    key = TableNames(catalog).key(ast.TableName(names[-2] if len(names) > 1 else None, names[-1], 0))
+    found = catalog.tables.get(key) or catalog.views.get(key)
+    if found is None:
+        raise UndefinedTableError(f'relation "{".".join(names)}" does not exist')
+    return found
+
+
+def _column(written: TypeOf, catalog: Catalog) -> Column | ViewColumn:
+    *table, name = written.names
+    if not table:
+        raise UndefinedTypeError(f'variable "{name}" does not exist')
+    relation = _relation(table, catalog)
+    columns: Sequence[Column | ViewColumn] = relation.columns
+    for column in columns:
+        if column.name == name:
+            return column
+    raise UndefinedColumnError(f'column "{name}" of relation "{relation.name}" does not exist')
+
+
+# --- types as they are stored -----------------------------------------------------------------------------------------
+
+
+def referenced_type(reference: TypeReference, catalog: Catalog) -> DataType:
+    """The type that a routine refers to. A polymorphic type counts as `record` here."""
+    found: DataType | None = catalog.derived.get((DataType, reference))
+    if found is None:
+        found = catalog.derived[DataType, reference] = _referenced(reference, catalog)
+    return found
+
+
+def _referenced(reference: TypeReference, catalog: Catalog) -> DataType:
+    if isinstance(reference, tuple):
+        key = RelationKey(reference[0])
+        relation = catalog.tables.get(key) or catalog.views.get(key)
+        if relation is None:
+            raise UndefinedTypeError(f"type {shown(key)} does not exist")
+        rows = rows_of(relation)
+        return DataType(array_of(rows.type) or unreachable("rows have arrays")) if reference[1] else rows
+    if reference in PSEUDO_TYPES:
+        return DataType({VOID.oid: VOID, REFCURSOR: TEXT}.get(reference, RECORD))
+    if (built_in := type_of_oid(reference)) is not None:
+        return DataType(built_in)
+    found = user_type(reference, catalog)
+    if found is None:
+        raise UndefinedTypeError(f"type with OID {reference} does not exist")
+    own = found[1]
+    if own.is_domain:
+        return DataType(own.type, replace(own, comment=None))
+    if reference != own.oid:
+        return DataType(array_of(own.type) or own.type)
+    return DataType(own.type, None, list(map(_of_column, own.attributes)))
+
+
+def user_type(oid: int, catalog: Catalog) -> tuple[str, UserType] | None:
+    """The user-defined type that has this oid, or whose array type has it, with the name of its schema."""
+    for schema in catalog.schemas.values():
+        for type_ in schema.types:
+            if oid == type_.oid or (not type_.is_domain and oid == type_.type.array_oid):
+                return schema.name, type_
+    return None
+
+
+def exists(reference: TypeReference, catalog: Catalog) -> bool:
+    """Whether the catalog has the type."""
+    if isinstance(reference, tuple):
+        return reference[0] in catalog.tables or reference[0] in catalog.views
+    return bool(reference in PSEUDO_TYPES or type_of_oid(reference) or user_type(reference, catalog))
+
+
+def type_text(reference: TypeReference, catalog: Catalog) -> str:
+    """The type as SQL writes it, with its schema unless that is on the search path."""
+    if isinstance(reference, tuple):
+        return shown(RelationKey(reference[0])) + "[]" * reference[1]
+    found = user_type(reference, catalog)
+    if found is None:
+        return PSEUDO_TYPES.get(reference) or str(type_of_oid(reference))
+    schema, type_ = found
+    prefix = "" if schema in search_path() else f"{quoted(schema)}."
+    return prefix + quoted(type_.name) + "[]" * (reference != type_.oid)

@@ -1,0 +1,337 @@
+"""CREATE, ALTER, DROP and COMMENT ON of functions and procedures."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
+    DuplicateFunctionError,
+    FeatureNotSupportedError,
+    InsufficientPrivilegeError,
+    InvalidFunctionDefinitionError,
+    InvalidParameterValueError,
+    InvalidSchemaNameError,
+    SqlError,
+    TooManyColumnsError,
+    UndefinedFunctionError,
+    UndefinedObjectError,
+    UndefinedTypeError,
+    WrongObjectTypeError,
+)
+from mynode.relation.catalog import Catalog, new_id, put_object, with_owner
+from mynode.relation.names import is_temporary, search_path
+from mynode.relation.roles import CREATE, OWNERSHIP, USAGE
+from mynode.relation.routines import Parameter, Routine, TypeReference
+from mynode.relation.schema import NO_ID
+from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.privileges import Needs, current_role, denied, has_privilege, is_member, role_named
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.routines import settings, syntax
+from mynode.sql.routines.data_types import (
+    ANY_ARRAYS,
+    POLYMORPHIC,
+    TRIGGER,
+    reference_to,
+    referenced_type,
+    type_text,
+)
+from mynode.sql.routines.dependents import drop_routines, rename_in_callers
+from mynode.sql.routines.invocation import Instance, body_of
+from mynode.sql.routines.resolution import default_binder, named, result_type
+from mynode.sql.routines.texts import signature_text
+from mynode.sql.schema.defining import for_storing
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.casts import CastLevel
+from mynode.values.types import RECORD, VOID
+
+_MOST_PARAMETERS: Final = 100
+_ONLY_FUNCTIONS: Final = frozenset({"volatility", "is_strict", "is_leakproof", "parallel", "cost", "rows"})
+
+
+def change_routine(statement: syntax.RoutineChange, tables: TableNames, context: ExecutionContext) -> str:
+    """Carry out the statement. Returns its command tag; raises `SqlError`."""
+    kind = statement.kind.upper()
+    match statement:
+        case syntax.CreateRoutine():
+            context.require_upgrade("functions and procedures")
+            _create(statement, tables, context)
+            return f"CREATE {kind}"
+        case syntax.AlterRoutine():
+            put_object(context.transaction, _altered(statement, tables, context))
+            return f"ALTER {kind}"
+        case syntax.CommentOnRoutine():
+            routine = _owned(statement.signature, statement.kind, tables)
+            put_object(context.transaction, replace(routine, comment=statement.text))
+            return "COMMENT"
+        case syntax.DropRoutine():
+            drop_routines(list(_to_drop(statement, tables)), tables, context, cascade=statement.cascade)
+            return f"DROP {kind}"
+
+
+def check_needs(tables: TableNames) -> None:
+    """Raises `InsufficientPrivilegeError` unless the current role has the privileges that were noted."""
+    Needs(tuple(tables.needs.values())).check(tables.catalog)
+
+
+def check_language(name: str) -> None:
+    """Raises `SqlError` for any language but SQL and PL/pgSQL."""
+    hint = "Write the routine in SQL or PL/pgSQL."
+    if name in ("c", "internal"):
+        raise FeatureNotSupportedError(f'language "{name}" is not supported', hint=hint)
+    if name not in ("sql", "plpgsql"):
+        raise UndefinedObjectError(f'language "{name}" does not exist', hint=hint)
+
+
+# --- finding ----------------------------------------------------------------------------------------------------------
+
+
+def find_routine(signature: syntax.Signature, kind: str, catalog: Catalog) -> Routine:
+    """The routine with this name and these inputs. `kind` is function, procedure or routine. Raises `SqlError`."""
+    name, word = signature.name, "function" if kind == "routine" else kind
+    if name.schema not in (None, "pg_temp", "pg_catalog", *catalog.schemas):
+        raise InvalidSchemaNameError(f'schema "{name.schema}" does not exist', position=name.position)
+    found = named(name.schema, name.name, catalog)
+    if signature.parameters is None:
+        first = {each.signature: each for each in reversed(found) if kind in ("routine", each.kind)}
+        if len(first) > 1:
+            hint = f"Specify the argument list to select the {kind} unambiguously."
+            raise AmbiguousFunctionError(f'{kind} name "{name}" is not unique', hint=hint)
+        if not first:
+            raise UndefinedFunctionError(f'could not find a {word} named "{name}"')
+        return next(iter(first.values()))
+    types = tuple(reference_to(each.type, catalog) for each in signature.parameters if each.mode != "o")
+    shown = f"{name}({', '.join(type_text(each, catalog) for each in types)})"
+    for routine in found:
+        is_whole = routine.kind == "procedure" and types == tuple(each.type for each in routine.parameters)
+        if routine.signature == types or is_whole:
+            if kind not in ("routine", routine.kind):
+                raise WrongObjectTypeError(f"{shown} is not a {kind}")
+            return routine
+    raise UndefinedFunctionError(f"{word} {shown} does not exist")
+
+
+def named_in_grant(text: str, catalog: Catalog) -> list[Routine]:
+    """The routines that the text after the ON of a GRANT names."""
+    try:
+        kind, signatures = syntax.parse_granted(text)
+        return list(dict.fromkeys(find_routine(signature, kind, catalog) for signature in signatures))
+    except SqlError as error:
+        error.position = None
+        raise
+
+
+def _owned(signature: syntax.Signature, kind: str, tables: TableNames) -> Routine:
+    routine = find_routine(signature, kind, tables.catalog)
+    tables.need(USAGE, tables.catalog.schemas[routine.schema])
+    tables.need(OWNERSHIP, routine)
+    check_needs(tables)
+    return routine
+
+
+def _to_drop(statement: syntax.DropRoutine, tables: TableNames) -> Iterator[Routine]:
+    for signature in statement.signatures:
+        try:
+            yield _owned(signature, statement.kind, tables)
+        except (UndefinedFunctionError, UndefinedTypeError, InvalidSchemaNameError) as error:
+            if not statement.if_exists:
+                raise
+            is_bare = signature.parameters is None and isinstance(error, UndefinedFunctionError)
+            tables.skip(f"{statement.kind} {signature.name}() does not exist" if is_bare else error.message)
+
+
+# --- CREATE -----------------------------------------------------------------------------------------------------------
+
+
+def _create(statement: syntax.CreateRoutine, tables: TableNames, context: ExecutionContext) -> None:
+    catalog, name, fields = tables.catalog, statement.signature.name, statement.options.fields
+    schema = tables.schema_for(name)
+    check_needs(tables)
+    if "language" not in fields:
+        raise InvalidFunctionDefinitionError("no language specified")
+    check_language(fields["language"])
+    if "body" not in fields:
+        raise InvalidFunctionDefinitionError("no function body specified")
+    parameters = _parameters(statement, catalog)
+    draft = Routine(NO_ID, schema, name.name, statement.kind, parameters, _result(statement, parameters, catalog))
+    routine = _with_options(replace(draft, returns_set=statement.returns_set), statement.options, context)
+    _check_types(routine, catalog)
+    old = next((each for each in named(schema, name.name, catalog) if each.signature == routine.signature), None)
+    if old is None:
+        routine = with_owner(context.transaction, replace(routine, id=new_id(context.transaction)))
+    elif statement.or_replace:
+        tables.need(OWNERSHIP, old)
+        check_needs(tables)
+        _check_replacement(old, routine, catalog)
+        routine = replace(routine, id=old.id, owner=old.owner, grants=old.grants, comment=old.comment)
+    else:
+        raise DuplicateFunctionError(f'function "{name.name}" already exists with same argument types')
+    put_object(context.transaction, routine)  # before the check of its body, which may call it
+    if settings.value_of("check_function_bodies", context) != "off":
+        _check_body(routine, context)
+
+
+def _parameters(statement: syntax.CreateRoutine, catalog: Catalog) -> tuple[Parameter, ...]:
+    found: list[Parameter] = []
+    for written in statement.signature.parameters or ():
+        new = Parameter(written.name, reference_to(written.type, catalog), written.mode, written.default)
+        is_passed = new.is_input or statement.kind == "procedure"
+        if new.name and any(
+            each.name == new.name and ((each.is_input and new.is_input) or (each.is_output and new.is_output))
+            for each in found
+        ):
+            raise InvalidFunctionDefinitionError(f'parameter name "{new.name}" used more than once')
+        if is_passed and any(each.mode == "v" for each in found):
+            raise InvalidFunctionDefinitionError("VARIADIC parameter must be the last input parameter")
+        if new.mode == "v" and new.type not in ANY_ARRAYS and referenced_type(new.type, catalog).type.element is None:
+            raise InvalidFunctionDefinitionError("VARIADIC parameter must be an array")
+        if new.default is not None:
+            new = _with_default(new, new.default, catalog)
+        elif is_passed and any(each.default is not None for each in found):
+            raise InvalidFunctionDefinitionError(
+                "input parameters after one with a default value must also have defaults"
+            )
+        found.append(new)
+    if len(found) > _MOST_PARAMETERS and sum(each.is_input for each in found) > _MOST_PARAMETERS:
+        raise TooManyColumnsError(f"functions cannot have more than {_MOST_PARAMETERS} arguments")
+    return tuple(found)
+
+
+def _with_default(parameter: Parameter, text: str, catalog: Catalog) -> Parameter:
+    if not parameter.is_input:
+        raise InvalidFunctionDefinitionError("only input parameters can have default values")
+
+    def bind(node: ast.Expression) -> object:
+        if parameter.type in POLYMORPHIC:
+            return default_binder().bind(node)
+        return default_binder().of_type(
+            node, referenced_type(parameter.type, catalog).type, "DEFAULT", CastLevel.ASSIGNMENT
+        )
+
+    try:
+        return replace(parameter, default=for_storing(ast.StoredExpression(parse_stored_expression(text), text), bind))
+    except SqlError as error:
+        error.position = None
+        raise
+
+
+def _result(statement: syntax.CreateRoutine, parameters: Sequence[Parameter], catalog: Catalog) -> TypeReference:
+    outputs = [each.type for each in parameters if each.is_output]
+    if statement.kind == "procedure":
+        return RECORD.oid if outputs else VOID.oid
+    declared = None if statement.result is None else reference_to(statement.result, catalog)
+    needed = RECORD.oid if len(outputs) > 1 else next(iter(outputs), declared)
+    if needed is None:
+        raise InvalidFunctionDefinitionError("function result type must be specified")
+    if declared not in (None, needed):
+        raise InvalidFunctionDefinitionError(
+            f"function result type must be {type_text(needed, catalog)} because of OUT parameters"
+        )
+    return needed
+
+
+def _check_types(routine: Routine, catalog: Catalog) -> None:
+    results = [routine.result, *(each.type for each in routine.outputs)]
+    if any(each in POLYMORPHIC for each in results) and not any(each in POLYMORPHIC for each in routine.signature):
+        detail = "A function with a polymorphic result needs at least one polymorphic input."
+        raise InvalidFunctionDefinitionError("cannot determine result data type", detail=detail)
+    for parameter in routine.parameters:
+        if parameter.type in (TRIGGER, VOID.oid) or (parameter.type == RECORD.oid and routine.language == "sql"):
+            raise InvalidFunctionDefinitionError(
+                f"a parameter cannot have the type {type_text(parameter.type, catalog)}"
+            )
+    if routine.result == TRIGGER:
+        if routine.language == "sql":
+            raise InvalidFunctionDefinitionError("SQL functions cannot return type trigger")
+        if routine.parameters or routine.returns_set:
+            hint = "The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead."
+            raise InvalidFunctionDefinitionError(
+                "trigger functions cannot have declared arguments or return a set", hint=hint
+            )
+
+
+def _check_replacement(old: Routine, new: Routine, catalog: Catalog) -> None:
+    """Stored calls must keep their meaning."""
+    if old.kind != new.kind:
+        raise WrongObjectTypeError("cannot change routine kind", detail=f'"{old.name}" is a {old.kind}.')
+    hint = f"Use DROP {old.kind.upper()} {signature_text(old, catalog)} first."
+
+    def shape(routine: Routine) -> object:
+        outputs = [(each.name, each.type) for each in routine.outputs] if routine.result == RECORD.oid else None
+        return routine.result, routine.returns_set, outputs
+
+    if shape(old) != shape(new):
+        raise InvalidFunctionDefinitionError("cannot change return type of existing function", hint=hint)
+    for before, after in zip(old.inputs, new.inputs, strict=True):
+        if before.name and before.name != after.name:
+            raise InvalidFunctionDefinitionError(f'cannot change name of input parameter "{before.name}"', hint=hint)
+        if before.default is not None and after.default is None:
+            raise InvalidFunctionDefinitionError("cannot remove parameter defaults from existing function", hint=hint)
+
+
+def _check_body(routine: Routine, context: ExecutionContext) -> None:
+    catalog = context.unrecorded_catalog()
+    try:
+        body_of(routine)
+        if not any(each.type in POLYMORPHIC for each in routine.parameters):
+            types = [referenced_type(each.type, catalog) for each in routine.parameters]
+            declared = referenced_type(routine.result, catalog)
+            with settings.applied(routine.settings, context):
+                Instance(routine, types, result_type(routine, types, declared) or declared).check_body(context)
+    except SqlError as error:
+        error.position, error.context = None, error.context or f'{routine.kind} "{routine.name}"'
+        raise
+
+
+def _with_options(routine: Routine, options: syntax.Options, context: ExecutionContext) -> Routine:
+    if routine.kind == "procedure" and not _ONLY_FUNCTIONS.isdisjoint(options.fields):
+        raise InvalidFunctionDefinitionError("invalid attribute in procedure definition")
+    if "rows" in options.fields and not routine.returns_set:
+        raise InvalidParameterValueError("ROWS is not applicable when function does not return a set")
+    if options.fields.get("is_leakproof") and not current_role(context.unrecorded_catalog()).is_superuser:
+        raise InsufficientPrivilegeError("only superuser can define a leakproof function")
+    values = dict(routine.settings)
+    for setting in options.settings:
+        if setting.name is None:
+            values.clear()
+        elif setting.values is None:
+            values.pop(setting.name, None)
+        else:
+            values[setting.name] = (
+                _current(setting.name, context) if setting.values == syntax.FROM_CURRENT else setting.values
+            )
+    with settings.applied(tuple(values.items()), context):  # to find wrong names and values now
+        return replace(routine, **options.fields, settings=tuple(values.items()))
+
+
+def _current(name: str, context: ExecutionContext) -> tuple[str, ...]:
+    if name == "search_path":
+        return tuple(schema for schema in search_path() if not is_temporary(schema)) or ("",)
+    return (settings.value_of(name, context) or "",)
+
+
+# --- ALTER ------------------------------------------------------------------------------------------------------------
+
+
+def _altered(statement: syntax.AlterRoutine, tables: TableNames, context: ExecutionContext) -> Routine:
+    catalog = tables.catalog
+    old = _owned(statement.signature, statement.kind, tables)
+    new = _with_options(old, statement.options, context)
+    if (new.schema, new.name) != (old.schema, old.name):
+        new = replace(new, schema=tables.schema_for(ast.TableName(new.schema, new.name, 0)))
+        check_needs(tables)
+        if any(each.signature == new.signature for each in named(new.schema, new.name, catalog)):
+            shown = signature_text(new, catalog)
+            raise DuplicateFunctionError(f'function {shown} already exists in schema "{new.schema}"')
+        rename_in_callers(old, new, context)
+    if statement.owner is None:
+        return new
+    me, owner, schema = current_role(catalog), role_named(catalog, statement.owner), catalog.schemas[old.schema]
+    if not is_member(catalog, me, owner, by_set_role=True):
+        raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
+    if not (me.is_superuser or has_privilege(catalog, owner, schema, CREATE)):
+        raise denied(schema, CREATE)
+    return replace(new, owner=owner.id)

@@ -1,0 +1,218 @@
+"""Keeps routines and triggers true to the catalog when other objects are dropped or renamed, and drops routines.
+
+A routine depends on its schema and on the types in its signature; a trigger on its function and on the columns that it
+names. As in PostgreSQL, nothing depends on what a body mentions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.relation.catalog import Catalog, drop_routine, put_object
+from mynode.relation.routines import Routine, Trigger, TypeReference
+from mynode.relation.schema import Table, View
+from mynode.sql import plan
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, functions_named, names_in, renamed
+from mynode.sql.binding.names import TableNames, shown, use_types
+from mynode.sql.binding.notes import taking_notes
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.session_context import as_stored
+from mynode.sql.catalog.view_definition import bound_view
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.dependents import change_definitions, drop_definitions
+from mynode.sql.routines.data_types import exists, type_text
+from mynode.sql.routines.texts import signature_text
+from mynode.sql.routines.triggers import bind_condition
+from mynode.sql.schema.views import still_needed
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+
+
+def all_triggers(catalog: Catalog) -> Iterator[tuple[Table | View, Trigger]]:
+    """Every trigger with its table or view."""
+    relations: list[Table | View] = [*catalog.tables.values(), *catalog.views.values()]
+    return ((relation, trigger) for relation in relations for trigger in relation.triggers)
+
+
+def types_of(routine: Routine) -> list[TypeReference]:
+    """The types in a routine's signature."""
+    return list(dict.fromkeys([*(parameter.type for parameter in routine.parameters), routine.result]))
+
+
+def drop_routines(routines: Sequence[Routine], tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
+    """Drop routines, and with `cascade` the triggers and definitions that call them. Raises `DependentObjectsError`."""
+    catalog, dropped = tables.catalog, list[str]()
+    for routine in routines:
+        what, now = _described(routine, catalog), context.unrecorded_catalog()
+        triggers = [each for each in all_triggers(now) if routine.id in _called_by_trigger(*each, now)]
+        callers = [each for each, called in _callers(routine, now) if routine.id in called]
+        details = [f"{each} depends on {what}" for each in (*(_trigger(*each) for each in triggers), *callers)]
+        if details and not cascade:
+            raise still_needed(what, details)
+        _drop_triggers(triggers, context)
+        dropped += [_trigger(*each) for each in triggers]
+        dropped += drop_definitions(context.transaction, callers, what, details) if callers else ()
+        drop_routine(context.transaction, routine)
+    tables.cascade(dropped)
+
+
+def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> None:
+    """Give a function its new name or schema in the definitions that call it."""
+    catalog, callers = context.unrecorded_catalog(), list(_callers(old, context.unrecorded_catalog()))
+    mixed = [str(each) for each, called in callers if old.id in called and len(called) > 1]
+    mixed += [_trigger(*each) for each in all_triggers(catalog) if _name(old) in names_in(each[1].condition or "")]
+    if mixed:
+        what = _described(old, catalog)
+        raise FeatureNotSupportedError(
+            f"cannot rename {what} in {mixed[0]}", hint="Drop that, and create it afterwards."
+        )
+    changed, names = {(str(each), each.text) for each, called in callers if old.id in called}, {_name(old): _name(new)}
+    change_definitions(
+        context.transaction,
+        lambda each: renamed(each.text, names.get) if (str(each), each.text) in changed else each.text,
+    )
+
+
+def _name(routine: Routine) -> Name:
+    return Name(Kind.FUNCTION, routine.schema, routine.name)
+
+
+def _called_by_trigger(relation: Table | View, trigger: Trigger, catalog: Catalog) -> set[int]:
+    if all(name.kind is not Kind.FUNCTION for name in names_in(trigger.condition or "")):
+        return {trigger.function}
+    use_types(catalog)
+    with taking_notes() as notes:
+        bind_condition(trigger, relation)
+    return {trigger.function, *(each.id for each in notes.routines.values())}
+
+
+def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, set[int]]]:
+    """The definitions that call a function with this routine's name, each with the ids of those that it means."""
+    namesakes = {each.id for each in functions_named(_name(routine), catalog)}
+    for definition in definitions(catalog):
+        if _name(routine) in names_in(definition.text):
+            yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, catalog)
+
+
+def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
+    owner, ids = definition.owner, ColumnIds()
+    if isinstance(owner, View):
+        return {each.id for each in bound_view(owner, catalog).notes.routines.values()}
+    if isinstance(owner, Table):
+        columns = ids.of_table(owner, owner.name)
+    else:
+        columns = (ids.column("value", owner.type.base, nullable=True),)
+    use_types(catalog)
+    with as_stored(), taking_notes() as notes:
+        binder = Binder(Scope((Source(owner.name, columns),)), ParameterTypes({}), ids, "stored expressions")
+        binder.bind(parse_stored_expression(definition.text))
+    return {each.id for each in notes.routines.values()}
+
+
+def _drop_triggers(triggers: Sequence[tuple[Table | View, Trigger]], context: ExecutionContext) -> None:
+    ids = {trigger.id for _, trigger in triggers}
+    for relation in {relation.key: relation for relation, _ in triggers}.values():
+        kept = tuple(trigger for trigger in relation.triggers if trigger.id not in ids)
+        put_object(context.transaction, replace(relation, triggers=kept))
+
+
+def _described(routine: Routine, catalog: Catalog) -> str:
+    return f"function {signature_text(routine, catalog)}"
+
+
+def _trigger(relation: Table | View, trigger: Trigger) -> str:
+    return f"trigger {trigger.name} on {'table' if isinstance(relation, Table) else 'view'} {shown(relation.key)}"
+
+
+def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement) -> Execute:
+    """Wrap a change of the schema: afterwards, routines and triggers follow it, are dropped, or make it fail."""
+    if not isinstance(node, _AFFECTING):
+        return execute
+    cascade = any(getattr(part, "cascade", False) for part in ast.walk(tree))
+
+    def run(context: ExecutionContext) -> Execution:
+        before = context.unrecorded_catalog()
+        completion = yield from execute(context)
+        if isinstance(node, plan.Move | plan.RenameSchema):
+            _follow(node, before, context)
+            return completion
+        tables = TableNames(context.unrecorded_catalog())
+        _check_columns(before, tables, context, cascade=cascade)
+        tables.catalog = context.unrecorded_catalog()
+        _check_routines(before, tables, context, cascade=cascade)
+        return replace(completion, notices=(*completion.notices, *tables.notices))
+
+    return run
+
+
+_AFFECTING = (
+    plan.Move,
+    plan.RenameSchema,
+    plan.DropSchema,
+    plan.DropTable,
+    plan.DropView,
+    plan.ChangeTypes,
+    plan.AlterTable,
+)
+
+
+def _follow(node: plan.Move | plan.RenameSchema, catalog: Catalog, context: ExecutionContext) -> None:
+    move = node if isinstance(node, plan.Move) else node.contents
+    keys: dict[str, str] = {old.key: new.key for old, new in zip(move.before, move.after, strict=True)}
+    schemas = {node.schema.name: node.new_name} if isinstance(node, plan.RenameSchema) else {}
+
+    def moved(type_: TypeReference) -> TypeReference:
+        return (keys.get(type_[0], type_[0]), type_[1]) if isinstance(type_, tuple) else type_
+
+    for old in catalog.routines.values():
+        parameters = tuple(replace(each, type=moved(each.type)) for each in old.parameters)
+        new = replace(old, schema=schemas.get(old.schema, old.schema), parameters=parameters, result=moved(old.result))
+        if new != old:
+            put_object(context.transaction, new)
+
+
+def _check_routines(before: Catalog, tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
+    catalog = tables.catalog
+    lost: list[tuple[Routine, str]] = []
+    for routine in catalog.routines.values():
+        gone = [f"type {type_text(each, before)}" for each in types_of(routine) if not exists(each, catalog)]
+        if gone or routine.schema not in catalog.schemas:
+            lost.append((routine, gone[0] if routine.schema in catalog.schemas else f"schema {routine.schema}"))
+    if lost and not cascade:
+        raise still_needed(lost[0][1], [f"{_described(routine, before)} depends on {what}" for routine, what in lost])
+    if lost:
+        tables.cascade([_described(routine, before) for routine, _ in lost])
+        _drop_triggers(
+            [each for each in all_triggers(catalog) if any(each[1].function == routine.id for routine, _ in lost)],
+            context,
+        )
+        for routine, _ in lost:  # `execution.dependents` drops the definitions that call it.
+            drop_routine(context.transaction, routine)
+
+
+def _check_columns(before: Catalog, tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
+    lost: list[tuple[Table | View, Trigger]] = []
+    for table, trigger in all_triggers(tables.catalog):
+        old = before.tables.get(table.key)
+        if old is None or not isinstance(table, Table):
+            continue
+        used = {*trigger.columns, *(slot for _, slot in trigger.condition_columns)}
+        types = {column.slot: column.type for column in table.columns}
+        for column in (column for column in old.columns if column.slot in used):
+            what = f"column {column.name} of table {shown(table.key)}"
+            detail = f"{_trigger(table, trigger)} depends on {what}"
+            if column.slot not in types:
+                if not cascade:
+                    raise still_needed(what, [detail])
+                lost.append((table, trigger))
+                break
+            if types[column.slot].oid != column.type.oid:
+                raise FeatureNotSupportedError(
+                    "cannot alter type of a column used in a trigger definition", detail=detail
+                )
+    tables.cascade([_trigger(*each) for each in lost])
+    _drop_triggers(lost, context)

@@ -1,0 +1,442 @@
+"""One call of a routine: its variables, and the statements and expressions that use them.
+
+Each variable has a slot, and is a parameter for the engine: `total + NEW.price` is bound as `$5 + entry3($2)`. So a
+statement is planned once for all values. It is planned again for another catalog, or if a `record` has another type.
+An expression without sub-queries is only compiled, which makes it several times as fast.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace as changed
+from functools import cached_property
+from typing import Any, Final, TypeAlias
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from mynode.base.frozen import Frozen
+from mynode.base.limits import PLAN_CACHE_ENTRIES
+from mynode.base.recently_used import RecentlyUsed
+from mynode.base.sql_errors import (
+    AmbiguousColumnError,
+    CardinalityError,
+    FeatureNotSupportedError,
+    ProgramLimitExceededError,
+    ReadOnlyTransactionError,
+    SqlError,
+    SqlSyntaxError,
+    UndefinedColumnError,
+    UndefinedParameterError,
+)
+from mynode.relation.catalog import Catalog
+from mynode.relation.index_build import IndexTooBigError
+from mynode.relation.routines import Routine
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.privileges import Needs
+from mynode.sql.binding.row_values import entry_named
+from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.binding.session_context import session_context
+from mynode.sql.engine import ParsedStatement, PreparedStatement, nested, parsed_from
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import ExecutionContext, Memory
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.plan.expressions import Expression, ParameterValue
+from mynode.sql.plan.result import Completion
+from mynode.sql.routines import settings
+from mynode.sql.routines.activation import Running, in_use, need_schemas
+from mynode.sql.routines.errors import RoutineError
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse, parse_stored_expression
+from mynode.values.types import RECORD, Row, SqlType, Value
+
+Names: TypeAlias = Mapping[tuple[str, ...], int]
+"""The slots of variables, by their name alone, and by the label of their block and their name."""
+
+_SELECT: Final = "SELECT "
+_LONGEST_TEXT_SHOWN: Final = 1_000
+
+
+class Sql:
+    """A statement or an expression in a routine, with the variables that it may refer to.
+
+    Args:
+        parameters: how many slots `$1`, `$2` and so on can refer to.
+        on_conflict: for a name that fits both a column and a variable: `error`, `use_column` or `use_variable`.
+    """
+
+    def __init__(
+        self, text: str, names: Names, parameters: int, *, is_expression: bool = False, on_conflict: str = "error"
+    ) -> None:
+        self.text = text
+        self.names = names
+        self.is_expression = is_expression
+        self.on_conflict = on_conflict
+        self._parameters = parameters
+
+    @cached_property
+    def parsed(self) -> ParsedStatement:
+        """Raises the errors of parsing. An expression counts as the rest of a SELECT."""
+        text = _SELECT + self.text if self.is_expression else self.text
+        return parsed_from(text, parse(text))
+
+    @cached_property
+    def slots(self) -> tuple[int, ...]:
+        """The slots on whose types the plan depends."""
+        if isinstance(self.parsed.ast, ast.RoutineStatement):
+            return tuple({*self.names.values(), *range(self._parameters)})
+        numbers = {node.number for node in ast.walk(self.parsed.ast) if isinstance(node, ast.Parameter)}
+        if numbers and max(numbers) > self._parameters:
+            raise UndefinedParameterError(f"there is no parameter ${max(numbers)}")
+        return tuple({*self.names.values(), *(number - 1 for number in numbers)})
+
+    @cached_property
+    def expression(self) -> ast.Expression | None:
+        """The tree, if the text is nothing but an expression without sub-queries."""
+        try:
+            tree = parse_stored_expression(self.text)
+        except SqlSyntaxError:
+            return None
+        return None if any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
+
+    def check_syntax(self) -> None:
+        """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
+        try:
+            _ = self.parsed
+        except SqlError as error:
+            if isinstance(error, SqlSyntaxError):
+                raise
+
+
+class Result(Frozen):
+    """What a statement returned. `names` is empty unless it is a statement that returns rows."""
+
+    names: Sequence[str]
+    types: Sequence[SqlType]
+    rows: list[Row]
+    completion: Completion
+
+
+class _Simple(Frozen):
+    compute: Callable[[ExecutionContext], Row]
+    type: SqlType
+    needs: Needs
+
+
+class Frame:
+    """A running routine.
+
+    Attributes:
+        values, types: those of its variables, by slot. Change a type only by `set_type`.
+        tables: the slots of the transition tables, each an array of rows, by name.
+        may_write: false in a routine that is not VOLATILE, and in everything that it calls.
+        line, doing: the line and the kind of the statement that it is running.
+    """
+
+    __slots__ = (
+        *("_simple", "_title", "activation", "context", "doing", "line"),
+        *("may_write", "tables", "types", "values"),
+    )
+
+    def __init__(
+        self, caller: ExecutionContext, running: Running, title: Callable[[], str], *, is_volatile: bool
+    ) -> None:
+        activation = self.activation = running.activation
+        self.may_write: bool = is_volatile and (not activation.frames or activation.frames[-1].may_write)
+        transaction = activation.context.transaction if self.may_write else caller.before or caller.transaction
+        self.context = replace(
+            caller,
+            transaction=transaction,
+            writer=activation.context.transaction,
+            before=None,
+            unsettled=None,
+            routines=running,
+        )
+        self.values: list[Value] = []
+        self.types: list[SqlType] = []
+        self.tables: Mapping[str, int] = {}
+        self.line = 0
+        self.doing = ""
+        self._title = title
+        self._simple: dict[Sql, _Simple | None] = {}
+
+    def place(self) -> str:
+        """Where the routine is, for the context of an error."""
+        return f"{self._title()} line {self.line} at {self.doing}" if self.line else self._title() + self.doing
+
+    def set_type(self, slot: int, type_: SqlType) -> None:
+        """Give a variable a type."""
+        if self.types[slot] is not type_:
+            self.types[slot] = type_
+            self._simple.clear()
+
+    # --- expressions --------------------------------------------------------------------------------------------------
+
+    def evaluate(self, sql: Sql) -> tuple[Value, SqlType]:
+        """The value of an expression, and its type."""
+        try:
+            simple = self._simple[sql]
+        except KeyError:
+            simple = self._simple[sql] = self._compiled(sql)
+        if simple is not None:
+            context = self.context
+            context.parameters, context.kept = tuple(self.values), {}
+            return simple.compute(context)[0], simple.type
+        result = self.execute(sql, most=2)
+        if len(result.types) != 1:
+            raise SqlSyntaxError(f"query returned {len(result.types)} columns")
+        if len(result.rows) > 1:
+            raise CardinalityError("query returned more than one row")
+        return result.rows[0][0] if result.rows else None, result.types[0]
+
+    def _compiled(self, sql: Sql) -> _Simple | None:
+        if sql.expression is None:
+            return None
+        catalog = self.context.unrecorded_catalog()
+        plans, key = _plans(catalog), (_Simple, self._key(sql, self.types))
+        simple: _Simple | None = plans.get(key)
+        if simple is None:
+            calls: list[tuple[Routine, ast.FunctionCall]] = []
+            tables, token = TableNames(catalog), CALLED.set(calls)
+            try:
+                binder = Binder(Scope(), _parameters(sql, self.types), ColumnIds(), "this place")
+                value = folded(binder.value(sql.expression))
+            except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
+                return None
+            finally:
+                CALLED.reset(token)
+            need_schemas(sql.expression, calls, tables)
+            simple = _Simple(Compiler().values((value,)), value.type, Needs(tuple(tables.needs.values())))
+            plans.put(key, len(sql.text), simple)
+        simple.needs.check(catalog)
+        return simple
+
+    # --- statements ---------------------------------------------------------------------------------------------------
+
+    def execute(self, sql: Sql, *, most: int | None = None, keeps: bool = True) -> Result:
+        """Run a statement with the variables as parameters.
+
+        Args:
+            most: a query may stop after this many rows.
+            keeps: false if the rows are not needed.
+        """
+        return self._execute(sql, tuple(self.values), self.types, self.tables, most, keeps)
+
+    def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], *, keeps: bool = True) -> Result:
+        """Run a statement that was put together at run time. It sees the arguments, but no variables."""
+        plans = _plans(self.context.unrecorded_catalog())
+        sql: Sql | None = plans.get((text, len(arguments)))
+        if sql is None:
+            sql = Sql(text, {}, len(arguments))
+            plans.put((text, len(arguments)), len(text), sql)
+        given = [*arguments, *((self.values[slot], self.types[slot]) for slot in self.tables.values())]
+        tables = {name: slot for slot, name in enumerate(self.tables, len(arguments))}
+        return self._execute(sql, tuple([each for each, _ in given]), [each for _, each in given], tables, None, keeps)
+
+    def _execute(
+        self, sql: Sql, values: Row, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None, keeps: bool
+    ) -> Result:
+        transaction = self.context.transaction
+        postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
+        try:
+            parsed = sql.parsed
+            if parsed.control is not None:
+                self._simple.clear()
+                return Result(*settings.run_control(parsed.control, self.context, _command(sql)))
+            is_data = isinstance(parsed.ast, ast.DataStatement)
+            if not is_data:
+                settings.prepare_for(parsed, self.context)
+            prepared, column_types = self.plan(sql, types, tables)
+            prepared.needs.check(self.context.unrecorded_catalog())
+            self._check_may_run(sql, prepared)
+            memory = Memory(self.activation.memory.held_bytes)
+            context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
+            execution, rows = prepared.run(context), list[Row]()
+            try:
+                while most is None or len(rows) < most or not isinstance(parsed.ast, ast.Query):
+                    batch = next(execution)
+                    if keeps:
+                        memory.keep(batch)
+                        rows += batch
+                execution.close()
+                completion = Completion("SELECT", len(rows))
+            except StopIteration as ended:
+                completion = ended.value
+            for notice in completion.notices:
+                self.activation.notify(notice)
+            if not is_data:
+                self._simple.clear()
+                self.activation.check_tables_in_use(self.context.unrecorded_catalog())
+            elif "set_config" in sql.text:
+                settings.refresh(self.context)
+                self._simple.clear()
+            return Result([column.name for column in prepared.columns], column_types, rows, completion)
+        except IndexTooBigError as error:  # The session would build the index outside of the transaction.
+            raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
+        except SqlError as error:
+            if error.context is None and not sql.is_expression:
+                error.context = f'SQL statement "{sql.text[:_LONGEST_TEXT_SHOWN]}"\n{self.activation.stack()}'
+            error.position = None
+            raise
+        finally:
+            transaction.postponed = postponed
+
+    def _check_may_run(self, sql: Sql, prepared: PreparedStatement) -> None:
+        if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
+            return  # A function in a query checks for itself.
+        if _command(sql) in ("CALL", "DO"):
+            return
+        if not self.may_write:
+            raise FeatureNotSupportedError(f"{_command(sql)} is not allowed in a non-volatile function")
+        if not self.context.transaction.record_reads:
+            raise ReadOnlyTransactionError(f"cannot execute {_command(sql)} in a read-only transaction")
+        for table in self.activation.altering:
+            if table.id in prepared.table_ids:
+                raise in_use(table)
+
+    def plan(
+        self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]
+    ) -> tuple[PreparedStatement, tuple[SqlType, ...]]:
+        """The plan of a statement for variables of these types, and the types of its columns."""
+        plans = _plans(self.context.unrecorded_catalog())
+        key = self._key(sql, types), *[(name, slot, types[slot]) for name, slot in tables.items()]
+        planned: tuple[PreparedStatement, tuple[SqlType, ...]] | None = plans.get(key)
+        if planned is None or not planned[0].sizes.still_hold(self.context.transaction.view.tree):
+            parsed = changed(sql.parsed, ast=_Expansion(sql, types, tables).of(sql.parsed.ast))
+            planned = nested(parsed, _parameters(sql, types, tuple(tables.values())), self.context)
+            plans.put(key, len(sql.text), planned)
+        return planned
+
+    @staticmethod
+    def _key(sql: Sql, types: Sequence[SqlType]) -> object:
+        return sql, session_context(), *[types[slot] for slot in sql.slots]
+
+
+def _plans(catalog: Catalog) -> RecentlyUsed[object, Any]:
+    plans: RecentlyUsed[object, Any] | None = catalog.derived.get(Frame)
+    if plans is None:
+        plans = catalog.derived[Frame] = RecentlyUsed(PLAN_CACHE_ENTRIES)
+    return plans
+
+
+def _command(sql: Sql) -> str:
+    words = sql.text[:_LONGEST_TEXT_SHOWN].upper().split()
+    return " ".join(words[:2]) if words[0] in ("CREATE", "ALTER", "DROP") else words[0].partition("$")[0]
+
+
+# --- names of variables -----------------------------------------------------------------------------------------------
+
+
+def _parameters(sql: Sql, types: Sequence[SqlType], more: Sequence[int] = ()) -> ParameterTypes:
+    declared = {slot + 1: types[slot] for slot in (*sql.slots, *more)}
+
+    def variable(node: ast.ColumnReference, is_column: bool) -> Expression | None:
+        parts = (*(node.table.split("\0") if node.table else ()), node.column)
+        found = find_variable(parts, sql.names, lambda slot: bool(types[slot].fields) or types[slot] is RECORD)
+        if found is None or (is_column and sql.on_conflict == "use_column"):
+            return None
+        slot, fields = found
+        value: Expression = ParameterValue(slot + 1, types[slot])
+        for field in fields:
+            if is_column and field not in dict(value.type.fields):
+                return None
+            check_field(parts[-len(fields) - 1], value.type, field)
+            value = entry_named(value, field, node.position)
+        if is_column and sql.on_conflict == "error":
+            raise AmbiguousColumnError(
+                f'column reference "{".".join(parts)}" is ambiguous',
+                detail="It could refer to either a PL/pgSQL variable or a table column.",
+            )
+        return value
+
+    return ParameterTypes(declared, variable)
+
+
+def find_variable(
+    parts: Sequence[str], names: Names, is_row: Callable[[int], bool]
+) -> tuple[int, Sequence[str]] | None:
+    """The slot of the variable with which a dotted name begins, and the rest of the name."""
+    for length in (1, 2):
+        slot = names.get(tuple(parts[:length]))
+        if slot is not None and len(parts) >= length and (len(parts) == length or is_row(slot)):
+            return slot, parts[length:]
+    return None
+
+
+def check_field(variable: str, type_: SqlType, field: str) -> None:
+    """Raises a `SqlError` unless a variable of this type has the field."""
+    if type_ is RECORD:
+        detail = "The tuple structure of a not-yet-assigned record is indeterminate."
+        raise RoutineError("55000", f'record "{variable}" is not assigned yet', detail=detail)
+    if all(name != field for name, _ in type_.fields):
+        raise UndefinedColumnError(f'record "{variable}" has no field "{field}"')
+
+
+class _Expansion:
+    """Rewrites what the binder cannot know: `row.*` for a variable, and the names of transition tables."""
+
+    def __init__(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> None:
+        self._sql = sql
+        self._types = types
+        nodes = list(ast.walk(sql.parsed.ast)) if tables or "*" in sql.text else []
+        hidden = {node.name for node in nodes if isinstance(node, ast.CommonTable)}
+        self._tables = {name: slot for name, slot in tables.items() if name not in hidden}
+        self._sources = {node.alias or node.table.name for node in nodes if isinstance(node, ast.NamedTable)}
+        self._is_needed = bool(self._tables) or any(self._row(node) for node in nodes)
+
+    def of(self, tree: ast.Statement) -> ast.Statement:
+        rewritten: ast.Statement = self._rewritten(tree) if self._is_needed else tree
+        return rewritten
+
+    def _row(self, node: object) -> tuple[ast.Expression, SqlType] | None:
+        """The variable and its type, if the node is `variable.*` or `(variable).*`."""
+        match node:
+            case ast.Star(str() as name, position) | ast.WholeRow(name, position) if name not in self._sources:
+                slot = self._sql.names.get(tuple(name.split("\0")))
+            case ast.Field(ast.ColumnReference(None, name), None, position):
+                slot = self._sql.names.get((name,))
+            case ast.Field(ast.Parameter(number), None, position):
+                slot = number - 1
+            case _:
+                return None
+        if slot is None or slot not in self._sql.slots or not self._types[slot].fields:
+            return None
+        return ast.Parameter(slot + 1, position), self._types[slot]
+
+    def _entries(self, nodes: Sequence[object], *, as_items: bool = False) -> tuple[Any, ...]:
+        entries: list[object] = []
+        for node in nodes:
+            row = self._row(node)
+            if row is None:
+                entries.append(self._rewritten(node))
+                continue
+            for name, _ in row[1].fields:
+                field = ast.Field(row[0], name, 0)
+                entries.append(ast.SelectExpression(field, name, 0) if as_items else field)
+        return tuple(entries)
+
+    def _rewritten(self, node: Any) -> Any:
+        match node:
+            case tuple() if any(isinstance(each, ast.Star) for each in node):
+                return self._entries(node, as_items=True)
+            case tuple():
+                return tuple(map(self._rewritten, node))
+            case ast.Values(rows, position):
+                return ast.Values(tuple(map(self._entries, rows)), position)
+            case ast.RowValue():
+                return replace(node, entries=self._entries(node.entries))
+            case ast.WholeRow() if (row := self._row(node)) is not None:
+                return row[0]
+            case ast.Insert() | ast.Update() | ast.Delete() if node.table.table.name in self._tables:
+                name = node.table.table.name
+                raise FeatureNotSupportedError(f'relation "{name}" cannot be the target of a modifying statement')
+            case ast.NamedTable(ast.TableName(None, name), alias, columns, position) if name in self._tables:
+                array = ast.Parameter(self._tables[name] + 1, position)
+                call = ast.FunctionCall("unnest", (array,), False, False, None, (), position)
+                return ast.FunctionTable((call,), False, alias or name, columns, position)
+            case Struct():
+                return type(node)(*map(self._rewritten, ast.parts(node)))
+        return node

@@ -1,0 +1,264 @@
+"""Calls a routine: its privileges, role and settings, its depth, and then its body in SQL or PL/pgSQL."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import lru_cache
+from typing import Final
+
+from mynode.base.errors import MyNodeError
+from mynode.base.limits import MAX_CALL_DEPTH
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import InvalidFunctionDefinitionError, UndefinedObjectError
+from mynode.relation.keys import routine_record_key
+from mynode.relation.roles import DEFINER, EXECUTE, FIRST_IDENTITY, identity, role_with, use_identity
+from mynode.relation.routines import Routine
+from mynode.sql.binding.privileges import current_role, denied, has_privilege
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.routines import settings
+from mynode.sql.routines.activation import Activation, running_in, too_deep
+from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
+from mynode.sql.routines.frames import Frame, Result, Sql
+from mynode.sql.routines.plpgsql.interpreter import Interpreter
+from mynode.sql.routines.plpgsql.nodes import Program
+from mynode.sql.routines.plpgsql.parser import parse_body
+from mynode.sql.routines.texts import signature_text
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.tokens import split_statements
+from mynode.values.casts import CastLevel, find_cast
+from mynode.values.records import Record
+from mynode.values.types import RECORD, TEXT, VOID, Row, SqlType, Value
+
+_KEPT_BODIES: Final = 256
+_SHALLOW: Final = 12
+"""Python's usual recursion limit is enough for this many nested calls."""
+_DEEP_LIMIT: Final = 8_000
+"""Python's recursion limit while calls are nested deeper. So many frames still fit on the stack of a thread."""
+
+
+class Instance:
+    """A routine for arguments of known types.
+
+    Attributes:
+        parameters: the types of all parameters, also those that are only outputs.
+        result: the type of its value, or of each of its rows. With several outputs, it is a row of them.
+    """
+
+    __slots__ = ("_body", "parameters", "result", "routine")
+
+    def __init__(self, routine: Routine, parameters: Sequence[DataType], result: DataType) -> None:
+        self.routine = routine
+        self.parameters = parameters
+        self.result = result
+        self._body: Program | Sequence[Sql] | None = None
+
+    def call(self, context: ExecutionContext, *arguments: Value) -> Value:
+        """The routine's value for the values of its inputs."""
+        return self.invoke(context, arguments)[0]
+
+    def rows(self, context: ExecutionContext, *arguments: Value) -> list[Value]:
+        """The values of a routine that returns a set."""
+        return self.invoke(context, arguments)
+
+    def invoke(
+        self,
+        context: ExecutionContext,
+        arguments: Row,
+        types: Sequence[DataType] = (),
+        tables: Mapping[str, tuple[Value, SqlType]] | None = None,
+    ) -> list[Value]:
+        """Run the routine. A trigger passes its variables as `arguments` with their `types`, and transition tables."""
+        pause_if_due()
+        routine, running = self.routine, running_in(context)
+        activation = running.activation
+        if (routine.id, identity().role) not in activation.allowed:
+            self._check_allowed(context, activation)
+        frame = Frame(context, running, lambda: self._title(context), is_volatile=routine.volatility == "v")
+        depth, held_bytes = len(activation.frames), activation.memory.held_bytes
+        if depth >= MAX_CALL_DEPTH:
+            raise too_deep()
+        activation.frames.append(frame)
+        try:
+            if not (routine.is_definer or routine.settings or depth == _SHALLOW):
+                return self._run(frame, arguments, types, tables)
+            with ExitStack() as stack:
+                if depth == _SHALLOW:
+                    stack.enter_context(_DEEP_CALLS.allowed())
+                if routine.is_definer:
+                    stack.enter_context(_as_owner(routine, context))
+                if routine.settings:
+                    stack.enter_context(settings.applied(routine.settings, context))
+                return self._run(frame, arguments, types, tables)
+        except MyNodeError as error:
+            error.context, error.position = error.context or activation.stack(), None
+            raise
+        finally:
+            activation.frames.pop()
+            if routine.returns_set:
+                activation.memory.held_bytes = held_bytes
+
+    def _check_allowed(self, context: ExecutionContext, activation: Activation) -> None:
+        """Check EXECUTE, which a trigger needed when it was created. A concurrent change of the routine conflicts."""
+        routine = self.routine
+        context.transaction.get(routine_record_key(routine.id, context.transaction.database))
+        if identity() is not FIRST_IDENTITY and routine.result != TRIGGER:
+            catalog = context.unrecorded_catalog()
+            if not has_privilege(catalog, current_role(catalog), routine, EXECUTE):
+                raise denied(routine, EXECUTE)
+        activation.allowed.add((routine.id, identity().role))
+
+    def _title(self, context: ExecutionContext) -> str:
+        routine = self.routine
+        if routine.language == "sql":
+            return f'SQL function "{routine.name}"'
+        return (
+            f"PL/pgSQL function {signature_text(routine, context.unrecorded_catalog()) if routine.id else routine.name}"
+        )
+
+    def _run(
+        self,
+        frame: Frame,
+        arguments: Row,
+        types: Sequence[DataType],
+        tables: Mapping[str, tuple[Value, SqlType]] | None,
+    ) -> list[Value]:
+        body = self._body = self._body or body_of(self.routine)
+        if isinstance(body, Program):
+            return Interpreter(frame, body, self.routine, types or self.parameters, self.result).run(arguments, tables)
+        inputs = self._inputs()
+        frame.types = [each.type for each in inputs]
+        frame.values = [
+            each.convert(value, each.type, frame.context) for each, value in zip(inputs, arguments, strict=True)
+        ]
+        is_void = self.result.type is VOID
+        for number, sql in enumerate(body, 1):
+            frame.doing = f" statement {number}"
+            if number < len(body) or is_void:
+                frame.execute(sql, keeps=False)
+        if is_void:
+            return [] if self.routine.returns_set else [""]
+        if not body:
+            raise self._mismatch(_NO_ROWS)
+        result = frame.execute(body[-1], most=None if self.routine.returns_set else 1)
+        convert = self._converter(result, frame.context)
+        if self.routine.returns_set:
+            return list(map(convert, with_pauses(result.rows)))
+        return [convert(result.rows[0]) if result.rows else None]
+
+    # --- the results of functions in SQL ------------------------------------------------------------------------------
+
+    def _inputs(self) -> list[DataType]:
+        pairs = zip(self.parameters, self.routine.parameters, strict=True)
+        return [type_ for type_, parameter in pairs if parameter.is_input]
+
+    def check_body(self, context: ExecutionContext) -> None:
+        """Look up the types of variables, or plan statements of SQL up to one that changes the schema."""
+        body = body_of(self.routine)
+        if isinstance(body, Program):
+            for variable in body.variables:
+                if isinstance(variable.type, WrittenType):
+                    written_type(variable.type, context.unrecorded_catalog())
+            return
+        frame = Frame(context, running_in(context), lambda: self._title(context), is_volatile=True)
+        types: Sequence[SqlType] = ()
+        for sql in body:
+            if not isinstance(sql.parsed.ast, ast.DataStatement):
+                return
+            _, types = frame.plan(sql, [each.type for each in self._inputs()], {})
+        if self.result.type is not VOID:
+            self._is_whole(types)
+
+    def _converter(self, result: Result, context: ExecutionContext) -> Callable[[Row], Value]:
+        wanted, types = self.result, result.types
+        if self._is_whole(types):
+            return lambda row: wanted.convert(row[0], types[0], context)
+        if wanted.fields:
+            return lambda row: wanted.row(row, types, context)
+        return lambda row: Record(tuple(result.names), row)
+
+    def _is_whole(self, types: Sequence[SqlType]) -> bool:
+        """Whether the only column is the result, rather than the columns being its entries. Raises for other types."""
+        wanted = self.result
+        if not types:
+            raise self._mismatch(_NO_ROWS)
+        if not wanted.fields and wanted.type is not RECORD:
+            if len(types) > 1:
+                raise self._mismatch("Final statement must return exactly one column.")
+            if not _fits(types[0], wanted.type):
+                raise self._mismatch(f"Actual return type is {types[0]}.")
+            return True
+        if len(types) == 1 and (types[0] is RECORD or (types[0].fields and _fits(types[0], wanted.type))):
+            return True
+        if wanted.fields and len(types) != len(wanted.fields):
+            raise self._mismatch(
+                f"Final statement returns too {'many' if len(types) > len(wanted.fields) else 'few'} columns."
+            )
+        for number, (given, field) in enumerate(zip(types, wanted.fields, strict=False), 1):
+            if not _fits(given, field.type):
+                raise self._mismatch(f"Final statement returns {given} instead of {field.type} at column {number}.")
+        return False
+
+    def _mismatch(self, detail: str) -> InvalidFunctionDefinitionError:
+        message = f"return type mismatch in function declared to return {self.result.type}"
+        return InvalidFunctionDefinitionError(message, detail=detail)
+
+
+_NO_ROWS: Final = "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING."
+
+
+def _fits(given: SqlType, wanted: SqlType) -> bool:
+    """Whether a column can be returned as this type. Text may be a constant or NULL that had no type."""
+    return given in (wanted, TEXT) or find_cast(given, wanted, CastLevel.ASSIGNMENT) is not None
+
+
+@lru_cache(_KEPT_BODIES)
+def body_of(routine: Routine) -> Program | Sequence[Sql]:
+    """The parsed body. Raises `SqlSyntaxError`."""
+    if routine.language == "plpgsql":
+        return parse_body(routine)
+    inputs = routine.inputs
+    names: dict[tuple[str, ...], int] = {}
+    for slot, parameter in enumerate(inputs):
+        names[(parameter.name,)] = names[routine.name, parameter.name] = slot
+    body = [Sql(text, names, len(inputs), on_conflict="use_column") for text in split_statements(routine.body)]
+    for sql in body:
+        sql.check_syntax()
+    return body
+
+
+@contextmanager
+def _as_owner(routine: Routine, context: ExecutionContext) -> Iterator[None]:
+    caller, owner = identity(), role_with(context.unrecorded_catalog().roles, routine.owner)
+    if owner is None:
+        raise UndefinedObjectError(f"the owner of {routine.kind} {routine.name} does not exist")
+    use_identity(caller._replace(role=owner.name, login_id=DEFINER))
+    try:
+        yield
+    finally:
+        use_identity(caller)
+
+
+class _DeepCalls:
+    """Raises Python's recursion limit for as long as any statement of the process has deeply nested calls."""
+
+    def __init__(self) -> None:
+        self._statements = 0
+        self._usual = 0
+
+    @contextmanager
+    def allowed(self) -> Iterator[None]:
+        if not self._statements:
+            self._usual = sys.getrecursionlimit()
+            sys.setrecursionlimit(max(self._usual, _DEEP_LIMIT))
+        self._statements += 1
+        try:
+            yield
+        finally:
+            self._statements -= 1
+            if not self._statements:
+                sys.setrecursionlimit(self._usual)
+
+
+_DEEP_CALLS: Final = _DeepCalls()

@@ -1,0 +1,1 @@
+"""PL/pgSQL: `parser` turns a body into `nodes`, and `interpreter` runs them. A body never becomes Python source."""

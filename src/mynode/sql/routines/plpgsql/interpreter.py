@@ -1,0 +1,530 @@
+"""Runs the statements of a PL/pgSQL body.
+
+Each statement has a method, which returns None, or the EXIT, CONTINUE or RETURN that ends the statements around it.
+Every statement and every round of a loop can pause, so an endless loop neither blocks the node nor resists
+cancellation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from copy import copy
+from itertools import count, repeat
+from typing import Any, Final, TypeAlias
+
+from mynode.base.errors import ErrorSubject, MyNodeError, OperationRefusedError
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import (
+    ArraySubscriptError,
+    DatatypeMismatchError,
+    DuplicateCursorError,
+    InvalidCursorNameError,
+    InvalidParameterValueError,
+    NullValueNotAllowedError,
+    SerializationFailureError,
+    SqlError,
+    SqlSyntaxError,
+    UndefinedObjectError,
+)
+from mynode.relation.routines import Routine
+from mynode.sql.plan.result import Completion, Notice
+from mynode.sql.routines import settings
+from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
+from mynode.sql.routines.errors import RoutineError
+from mynode.sql.routines.frames import Frame, Result, Sql
+from mynode.sql.routines.plpgsql import nodes
+from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
+from mynode.sql.routines.plpgsql.cursors import Cursor
+from mynode.sql.routines.plpgsql.variables import AS_INTEGER, AS_TEXT, Variables
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.tokens import split_statements
+from mynode.values.arrays import dimensions
+from mynode.values.casts import CastLevel, find_cast
+from mynode.values.portions import joined
+from mynode.values.records import Record
+from mynode.values.types import BIGINT, BOOLEAN, RECORD, TEXT, VOID, Row, SqlType, Value
+
+_Jump: TypeAlias = nodes.Exit | nodes.Return | None
+_AS_BOOLEAN: Final = DataType(BOOLEAN)
+_SETS_FOUND: Final = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE")
+
+
+class Interpreter:
+    """One call of a PL/pgSQL routine."""
+
+    __slots__ = (
+        *("_frame", "_handled", "_program", "_result", "_results"),
+        *("_routine", "_row_count", "_types", "_variables"),
+    )
+
+    def __init__(
+        self, frame: Frame, program: nodes.Program, routine: Routine, types: Sequence[DataType], result: DataType
+    ) -> None:
+        self._frame = frame
+        self._program = program
+        self._routine = routine
+        self._types = types
+        self._result = result
+        self._variables = Variables(frame, program)
+        self._results: list[Value] = []
+        self._row_count = 0
+        self._handled: MyNodeError | None = None
+
+    def run(self, arguments: Row, tables: Mapping[str, tuple[Value, SqlType]] | None) -> list[Value]:
+        """The routine's value as the only item, or all values if it returns a set."""
+        frame, routine, given = self._frame, self._routine, iter(arguments)
+        for slot, type_ in enumerate(self._types):
+            value = next(given) if routine.result == TRIGGER or routine.parameters[slot].is_input else None
+            if type_.domain is not None and routine.parameters[slot].is_input:
+                value = type_.convert(value, type_.type, frame.context)
+            self._variables.define(slot, type_, value)
+        self._variables.define(self._program.found, _AS_BOOLEAN, False)
+        if tables:
+            frame.tables = {name: slot for slot, name in enumerate(tables, len(frame.values))}
+            frame.values += [rows for rows, _ in tables.values()]
+            frame.types += [type_ for _, type_ in tables.values()]
+        self._statements((self._program.block,))
+        frame.line, frame.doing = 0, ""
+        if routine.returns_set or self._results:
+            return self._results
+        if routine.outputs:
+            return [self._outputs()]
+        if self._result.type is VOID:
+            return [""]
+        kind = "trigger procedure" if routine.result == TRIGGER else "function"
+        raise RoutineError("2F005", f"control reached end of {kind} without RETURN")
+
+    def _statements(self, statements: nodes.Statements) -> _Jump:
+        frame = self._frame
+        for statement in statements:
+            pause_if_due()
+            run, frame.doing = _STATEMENTS[type(statement)]
+            frame.line = statement.line
+            jump = run(self, statement)
+            if jump is not None:
+                return jump
+        return None
+
+    # --- values -------------------------------------------------------------------------------------------------------
+
+    def _is_true(self, condition: Sql) -> bool:
+        value, type_ = self._frame.evaluate(condition)
+        return (value if type_ is BOOLEAN else _AS_BOOLEAN.convert(value, type_, self._frame.context)) is True
+
+    def _integer(self, expression: Sql, what: str) -> int:
+        value = AS_INTEGER.convert(*self._frame.evaluate(expression), self._frame.context)
+        if not isinstance(value, int):
+            raise NullValueNotAllowedError(f"{what} cannot be null")
+        return value
+
+    def _text(self, expression: Sql) -> str | None:
+        """The value as a client sees it."""
+        value, type_ = self._frame.evaluate(expression)
+        if isinstance(value, bool):
+            return "t" if value else "f"
+        return None if value is None else str(AS_TEXT.convert(value, type_, self._frame.context))
+
+    def _set_found(self, found: bool) -> None:
+        self._frame.values[self._program.found] = found
+
+    def _assign(self, node: nodes.Assign) -> None:
+        self._variables.assign(node.target, *self._frame.evaluate(node.value))
+
+    # --- blocks and errors --------------------------------------------------------------------------------------------
+
+    def _block(self, node: nodes.Block) -> _Jump:
+        frame = self._frame
+        for slot in node.declared:
+            frame.line, frame.doing = self._program.variables[slot].line, "the declaration of a variable"
+            self._variables.declare(slot)
+        jump = self._guarded(node) if node.handlers else self._statements(node.body)
+        return None if isinstance(jump, nodes.Exit) and jump.label is not None and jump.label == node.label else jump
+
+    def _guarded(self, node: nodes.Block) -> _Jump:
+        """A block with EXCEPTION. What its body has read stays in the read set: the handler depends on it."""
+        context = self._frame.context
+        writes, deferral = context.transaction.writes, context.deferral
+        savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
+        try:
+            return self._statements(node.body)
+        except (SqlError, OperationRefusedError) as error:
+            handler = _handler_for(error, node.handlers)
+            if handler is None:
+                raise
+            error.context, error.position = error.context or self._frame.activation.stack(), None
+            caught = error.with_traceback(None)
+            writes.rollback_to(savepoint)
+            if deferral is not None and deferred is not None:
+                deferral.restore(deferred)
+        finally:
+            writes.release(savepoint)
+        self._variables.define(node.error_slot, AS_TEXT, caught.sqlstate)
+        self._variables.define(node.error_slot + 1, AS_TEXT, caught.message)
+        outer, self._handled = self._handled, caught
+        try:
+            return self._statements(handler.body)
+        finally:
+            self._handled = outer
+
+    def _raise(self, node: nodes.Raise) -> None:
+        if not (node.condition or node.message or node.options):
+            raise copy(self._being_handled("RAISE without parameters"))
+        given: dict[str, str] = {}
+        name = None
+        if node.condition is not None:
+            name, given["errcode"] = node.condition
+        if node.message:
+            values = ["<NULL>" if (text := self._text(argument)) is None else text for argument in node.arguments]
+            parts = zip(node.message, [*values, ""], strict=True)
+            given["message"] = joined((part for pair in parts for part in pair), "")
+        for option, expression in node.options:
+            text = self._text(expression)
+            if text is None:
+                raise NullValueNotAllowedError("RAISE statement option cannot be null")
+            if option in given:
+                raise SqlSyntaxError(f"RAISE option already specified: {option.upper()}")
+            if option == "errcode":
+                name, text = text, _sqlstate(text)
+            given[option] = text
+        usual = {"exception": "P0001", "warning": "01000"}.get(node.level, "00000")
+        sqlstate = usual if given.get("errcode", "00000") == "00000" else given["errcode"]
+        message, detail, hint = given.get("message", name or sqlstate), given.get("detail"), given.get("hint")
+        if node.level != "exception":
+            self._frame.activation.notify(Notice(message, sqlstate, node.level.upper(), detail, hint))
+            return
+        objects = [given.get(option) for option in ("table", "column", "constraint", "datatype", "schema")]
+        subject = ErrorSubject(*objects) if any(objects) else None
+        raise RoutineError(sqlstate, message, detail=detail, hint=hint, subject=subject)
+
+    def _assert(self, node: nodes.Assert) -> None:
+        if settings.value_of("plpgsql.check_asserts", self._frame.context) != "off" and not self._is_true(
+            node.condition
+        ):
+            raise RoutineError("P0004", (node.message and self._text(node.message)) or "assertion failed")
+
+    def _being_handled(self, what: str) -> MyNodeError:
+        if self._handled is None:
+            raise RoutineError("0Z002", f"{what} cannot be used outside an exception handler")
+        return self._handled
+
+    def _diagnostics(self, node: nodes.Diagnostics) -> None:
+        texts = {"pg_context": self._frame.activation.stack()}
+        if node.is_stacked:
+            error = self._being_handled("GET STACKED DIAGNOSTICS")
+            subject = error.subject or ErrorSubject(schema=None)
+            known = {
+                "returned_sqlstate": error.sqlstate,
+                "message_text": error.message,
+                "pg_exception_detail": error.detail,
+                "pg_exception_hint": error.hint,
+                "pg_exception_context": error.context,
+                "column_name": subject.column,
+                "constraint_name": subject.constraint,
+                "pg_datatype_name": subject.datatype,
+                "table_name": subject.table,
+                "schema_name": subject.schema,
+            }
+            texts.update((item, text or "") for item, text in known.items())
+        for target, item in node.items:
+            self._variables.assign(target, *((self._row_count, BIGINT) if item == "row_count" else (texts[item], TEXT)))
+
+    # --- conditions and loops -----------------------------------------------------------------------------------------
+
+    def _if(self, node: nodes.If) -> _Jump:
+        if node.operand is not None:
+            slot, operand = node.operand
+            self._frame.values[slot], type_ = self._frame.evaluate(operand)
+            self._frame.set_type(slot, type_)
+        for condition, body in node.branches:
+            if self._is_true(condition):
+                return self._statements(body)
+        if node.otherwise is None:
+            raise RoutineError("20000", "case not found", hint="CASE statement is missing ELSE part.")
+        return self._statements(node.otherwise)
+
+    def _exit(self, node: nodes.Exit) -> _Jump:
+        return node if node.condition is None or self._is_true(node.condition) else None
+
+    def _repeat(
+        self, node: nodes.Loop | nodes.ForNumbers | nodes.ForRows | nodes.ForEach, rounds: Iterable[object]
+    ) -> _Jump:
+        """Run the body once for each item of `rounds`, which assigns the loop's variables."""
+        frame, doing = self._frame, self._frame.doing
+        jump, has_run = None, False
+        for _ in rounds:
+            pause_if_due()
+            jump, has_run = self._statements(node.body), True
+            frame.line, frame.doing = node.line, doing
+            if jump is None:
+                continue
+            if not isinstance(jump, nodes.Exit) or jump.label not in (None, node.label):
+                break
+            continues, jump = jump.continues, None
+            if not continues:
+                break
+        if not isinstance(node, nodes.Loop):
+            self._set_found(has_run)
+        return jump
+
+    def _loop(self, node: nodes.Loop) -> _Jump:
+        condition = node.condition
+        return self._repeat(node, repeat(None) if condition is None else iter(lambda: self._is_true(condition), False))
+
+    def _for_numbers(self, node: nodes.ForNumbers) -> _Jump:
+        first = self._integer(node.first, "lower bound of FOR loop")
+        last = self._integer(node.last, "upper bound of FOR loop")
+        step = 1 if node.step is None else self._integer(node.step, "BY value of FOR loop")
+        if step <= 0:
+            raise InvalidParameterValueError("BY value of FOR loop must be greater than zero")
+        numbers = range(first, last - 1, -step) if node.is_reverse else range(first, last + 1, step)
+        self._variables.define(node.slot, AS_INTEGER)
+        return self._repeat(node, map(self._frame.values.__setitem__, repeat(node.slot), numbers))
+
+    def _for_rows(self, node: nodes.ForRows) -> _Jump:
+        assign, memory = self._variables.assign_row, self._frame.activation.memory
+        if isinstance(node.query, nodes.Open):
+            name = self._open(node.query)
+            cursor = self._cursor(node.query.cursor)
+        else:
+            result = self._rows_of(node.query)
+            name, cursor = None, Cursor(result, memory.keep(result.rows))
+        names, types = cursor.result.names, cursor.result.types
+
+        def rounds() -> Iterator[None]:
+            while cursor.move("forward", 1):
+                yield assign(node.targets, cursor.row, names, types)
+
+        try:
+            if not cursor.result.rows:
+                assign(node.targets, None, names, types)
+            return self._repeat(node, rounds())
+        finally:
+            if name is None or self._frame.activation.cursors.pop(name, None) is not None:
+                memory.release(cursor.size_bytes)
+
+    def _for_each(self, node: nodes.ForEach) -> _Jump:
+        array, type_ = self._frame.evaluate(node.array)
+        if array is None:
+            raise NullValueNotAllowedError("FOREACH expression must not be null")
+        if not isinstance(array, tuple) or type_.element is None:
+            raise DatatypeMismatchError(f"FOREACH expression must yield an array, not type {type_}")
+        depth = len(dimensions(array)) if array else 0
+        if node.slice > depth:
+            raise ArraySubscriptError(f"slice dimension ({node.slice}) is out of the valid range 0..{depth}")
+        parts: list[Any] = [array] if array else []
+        for _ in range(depth - node.slice):
+            parts = [inner for part in with_pauses(parts) for inner in part]
+        part_type = type_ if node.slice else type_.element.base
+
+        def assign(part: Value) -> None:
+            if len(node.targets) == 1:
+                self._variables.assign(node.targets[0], part, part_type)
+            elif isinstance(part, Record):
+                self._variables.assign_row(node.targets, part.values, part.names, field_types(part, part_type))
+            elif part is None:
+                self._variables.assign_row(node.targets, None, (), ())
+            else:
+                raise DatatypeMismatchError("cannot assign non-composite value to a row variable")
+
+        return self._repeat(node, map(assign, parts))
+
+    # --- results ------------------------------------------------------------------------------------------------------
+
+    def _outputs(self) -> Value:
+        frame, result = self._frame, self._result
+        slots = [slot for slot, parameter in enumerate(self._routine.parameters) if parameter.is_output]
+        if len(slots) == 1 and self._routine.kind == "function":
+            return frame.values[slots[0]]
+        return Record(result.names, tuple([frame.values[slot] for slot in slots]))
+
+    def _returned(self, expression: Sql) -> Value:
+        value, type_ = self._frame.evaluate(expression)
+        wanted = self._result
+        if value is not None and (wanted.fields or wanted.type is RECORD):
+            if not isinstance(value, Record):
+                raise DatatypeMismatchError("cannot return non-composite value from function returning composite type")
+            if type_ is not wanted.type and wanted.fields:
+                self._check_structure(
+                    field_types(value, type_), "returned record type does not match expected record type"
+                )
+        return wanted.convert(value, type_, self._frame.context)
+
+    def _check_structure(self, types: Sequence[SqlType], message: str) -> None:
+        wanted = self._result.fields or [self._result]
+        if len(types) != len(wanted):
+            detail = f"Number of returned columns ({len(types)}) does not match expected column count ({len(wanted)})."
+            raise DatatypeMismatchError(message, detail=detail)
+        for number, (given, field) in enumerate(zip(types, wanted, strict=True), 1):
+            if given not in (field.type, TEXT) and find_cast(given, field.type, CastLevel.ASSIGNMENT) is None:
+                detail = f"Returned type {given} does not match expected type {field.type} in column {number}."
+                raise DatatypeMismatchError(message, detail=detail)
+
+    def _return(self, node: nodes.Return) -> _Jump:
+        if node.value is not None:
+            self._results.append(self._returned(node.value))
+        return node
+
+    def _return_next(self, node: nodes.ReturnNext) -> None:
+        value = self._outputs() if node.value is None else self._returned(node.value)
+        self._frame.activation.memory.keep([(value,)])
+        self._results.append(value)
+
+    def _return_query(self, node: nodes.ReturnQuery) -> None:
+        result, wanted, context = self._rows_of(node.query), self._result, self._frame.context
+        rows, types = with_pauses(result.rows), result.types
+        self._frame.activation.memory.keep(result.rows)
+        if wanted.type is RECORD:
+            self._results += [Record(tuple(result.names), row) for row in rows]
+        else:
+            self._check_structure(types, "structure of query does not match function result type")
+            self._results += [
+                wanted.row(row, types, context) if wanted.fields else wanted.convert(row[0], types[0], context)
+                for row in rows
+            ]
+        self._row_count = len(result.rows)
+        self._set_found(bool(result.rows))
+
+    # --- SQL ----------------------------------------------------------------------------------------------------------
+
+    def _execute(self, query: nodes.Query, *, most: int | None = None, keeps: bool = True) -> Result:
+        frame = self._frame
+        if isinstance(query, Sql):
+            return frame.execute(query, most=most, keeps=keeps)
+        frame.doing = "EXECUTE"
+        text = self._text(query.text)
+        if text is None:
+            raise NullValueNotAllowedError("query string argument of EXECUTE is null")
+        arguments = [frame.evaluate(argument) for argument in query.arguments]
+        result = Result((), (), [], Completion("", 0))
+        for statement in split_statements(text):
+            result = frame.execute_text(statement, arguments, keeps=keeps)
+        return result
+
+    def _rows_of(self, query: nodes.Query) -> Result:
+        result = self._execute(query)
+        if not result.names and not result.completion.tag.startswith("SELECT"):
+            raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
+        return result
+
+    def _perform(self, node: nodes.Perform) -> None:
+        self._row_count = self._frame.execute(node.query, keeps=False).completion.rows_affected
+        self._set_found(self._row_count > 0)
+
+    def _run(self, node: nodes.Run) -> None:
+        is_static = isinstance(node.query, Sql)
+        is_query = isinstance(node.query, Sql) and isinstance(node.query.parsed.ast, ast.Query)
+        most = (2 if node.is_strict else 1) if node.targets else None
+        result = self._execute(node.query, most=most, keeps=bool(node.targets))
+        self._row_count = min(len(result.rows), 1) if is_query else max(result.completion.rows_affected, 0)
+        if is_static and result.completion.tag.startswith(_SETS_FOUND):
+            self._set_found(self._row_count > 0)
+        if not node.targets:
+            if is_static and result.names:
+                hint = "If you want to discard the results of a SELECT, use PERFORM instead." if is_query else None
+                raise SqlSyntaxError("query has no destination for result data", hint=hint)
+            return
+        if not result.names:
+            raise SqlSyntaxError("INTO used with a command that cannot return data")
+        if node.is_strict and not result.rows:
+            raise RoutineError("P0002", "query returned no rows")
+        if len(result.rows) > 1 and (
+            node.is_strict or (is_static and result.completion.tag.startswith(_SETS_FOUND[1:]))
+        ):
+            hint = "Make sure the query returns a single row, or use LIMIT 1."
+            raise RoutineError("P0003", "query returned more than one row", hint=hint)
+        self._variables.assign_row(node.targets, next(iter(result.rows), None), result.names, result.types)
+
+    def _call(self, node: nodes.Call) -> None:
+        """The columns of a CALL inside a routine are named by the ordinals of their arguments."""
+        result = self._frame.execute(node.query)
+        for row in result.rows:
+            for ordinal, value, type_ in zip(result.names, row, result.types, strict=True):
+                target = node.targets[int(ordinal)] if ordinal else None
+                if ordinal and target is None:
+                    raise SqlSyntaxError(f"argument {int(ordinal) + 1} is for an output parameter, but is not writable")
+                if target is not None:
+                    self._variables.assign(target, value, type_)
+
+    # --- cursors ------------------------------------------------------------------------------------------------------
+
+    def _open(self, node: nodes.Open) -> str:
+        frame, cursors = self._frame, self._frame.activation.cursors
+        name = frame.values[node.cursor]
+        if frame.types[node.cursor] is not TEXT:
+            variable = self._program.variables[node.cursor].name
+            raise DatatypeMismatchError(f'variable "{variable}" must be of type cursor or refcursor')
+        if name in cursors:
+            raise DuplicateCursorError(f'cursor "{name!s}" already in use')
+        if not isinstance(name, str):
+            name = next(each for number in count(1) if (each := f"<unnamed portal {number}>") not in cursors)
+        for slot, argument in node.arguments:
+            self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
+        result = self._rows_of(node.query)
+        cursors[name] = Cursor(result, frame.activation.memory.keep(result.rows))
+        frame.values[node.cursor] = name
+        return name
+
+    def _open_statement(self, node: nodes.Open) -> None:
+        self._open(node)
+
+    def _cursor(self, slot: int) -> Cursor:
+        name = self._frame.values[slot]
+        if name is None:
+            raise NullValueNotAllowedError(f'cursor variable "{self._program.variables[slot].name}" is null')
+        cursor = self._frame.activation.cursors.get(str(name))
+        if cursor is None:
+            raise InvalidCursorNameError(f'cursor "{name!s}" does not exist')
+        return cursor
+
+    def _fetch(self, node: nodes.Fetch) -> None:
+        cursor = self._cursor(node.cursor)
+        by = self._integer(node.count, "cursor position") if isinstance(node.count, Sql) else node.count
+        self._row_count = cursor.move(node.direction, by)
+        self._set_found(self._row_count > 0)
+        if node.targets:
+            self._variables.assign_row(node.targets, cursor.row, cursor.result.names, cursor.result.types)
+
+    def _close(self, node: nodes.Close) -> None:
+        activation = self._frame.activation
+        activation.memory.release(self._cursor(node.cursor).size_bytes)
+        del activation.cursors[str(self._frame.values[node.cursor])]
+
+
+def _handler_for(error: MyNodeError, handlers: Sequence[nodes.Handler]) -> nodes.Handler | None:
+    """The handler that takes an error. Errors that come from other transactions are for the session to handle."""
+    if isinstance(error, SerializationFailureError) or (isinstance(error, SqlError) and not error.deterministic):
+        return None
+    fitting = (each for each in handlers if any(matches(condition, error.sqlstate) for condition in each.conditions))
+    return next(fitting, None)
+
+
+def _sqlstate(text: str) -> str:
+    codes = [text] if is_sqlstate(text) else codes_of(text)
+    if not codes:
+        raise UndefinedObjectError(f'unrecognized exception condition "{text}"')
+    return codes[0]
+
+
+_STATEMENTS: Final[dict[type, tuple[Callable[[Interpreter, Any], _Jump], str]]] = {
+    nodes.Block: (Interpreter._block, "statement block"),
+    nodes.Assign: (Interpreter._assign, "assignment"),
+    nodes.If: (Interpreter._if, "IF"),
+    nodes.Loop: (Interpreter._loop, "LOOP"),
+    nodes.ForNumbers: (Interpreter._for_numbers, "FOR with integer loop variable"),
+    nodes.ForRows: (Interpreter._for_rows, "FOR over SELECT rows"),
+    nodes.ForEach: (Interpreter._for_each, "FOREACH over array"),
+    nodes.Exit: (Interpreter._exit, "EXIT"),
+    nodes.Return: (Interpreter._return, "RETURN"),
+    nodes.ReturnNext: (Interpreter._return_next, "RETURN NEXT"),
+    nodes.ReturnQuery: (Interpreter._return_query, "RETURN QUERY"),
+    nodes.Raise: (Interpreter._raise, "RAISE"),
+    nodes.Assert: (Interpreter._assert, "ASSERT"),
+    nodes.Perform: (Interpreter._perform, "PERFORM"),
+    nodes.Run: (Interpreter._run, "SQL statement"),
+    nodes.Call: (Interpreter._call, "CALL"),
+    nodes.Diagnostics: (Interpreter._diagnostics, "GET DIAGNOSTICS"),
+    nodes.Open: (Interpreter._open_statement, "OPEN"),
+    nodes.Fetch: (Interpreter._fetch, "FETCH"),
+    nodes.Close: (Interpreter._close, "CLOSE"),
+}
+"""The method for each kind of statement, and its name in the context of an error."""

@@ -1,0 +1,230 @@
+"""The syntax tree of a PL/pgSQL body. Variables are slots: first the parameters, then FOUND, then all others."""
+
+from __future__ import annotations
+
+from typing import Final, TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.sql.routines.data_types import WrittenType
+from mynode.sql.routines.frames import Sql
+
+TRIGGER_VARIABLES: Final = (
+    *("new", "old", "tg_name", "tg_when", "tg_level", "tg_op", "tg_relid", "tg_relname"),
+    *("tg_table_name", "tg_table_schema", "tg_nargs", "tg_argv"),
+)
+"""What a trigger function has instead of parameters."""
+
+
+class Variable(Frozen):
+    """A variable. `type` is None if it does not come from a declaration, and the slot of another for `other%TYPE`."""
+
+    name: str
+    type: WrittenType | tuple[int, tuple[str, ...]] | None = None
+    default: Sql | None = None
+    is_constant: bool = False
+    not_null: bool = False
+    line: int = 0
+
+
+class Target(Frozen):
+    """A variable, or a part of it: each step is the name of a field or a subscript."""
+
+    slot: int
+    steps: tuple[str | Sql, ...] = ()
+
+
+class Dynamic(Frozen):
+    """`EXECUTE text [USING arguments]`."""
+
+    text: Sql
+    arguments: tuple[Sql, ...]
+
+
+Query: TypeAlias = Sql | Dynamic
+
+
+class Statement(Frozen, kw_only=True):
+    """A statement. `line` counts from the start of the body."""
+
+    line: int
+
+
+Statements: TypeAlias = tuple[Statement, ...]
+
+
+class Handler(Frozen):
+    """`WHEN conditions THEN body`. A condition is a SQLSTATE or `conditions.OTHERS`."""
+
+    conditions: tuple[str, ...]
+    body: Statements
+
+
+class Block(Statement):
+    """`[DECLARE ...] BEGIN ... [EXCEPTION ...] END`. `error_slot` is that of SQLSTATE, which SQLERRM follows."""
+
+    label: str | None
+    declared: tuple[int, ...]
+    body: Statements
+    handlers: tuple[Handler, ...]
+    error_slot: int
+
+
+class Assign(Statement):
+    """`target := value`."""
+
+    target: Target
+    value: Sql
+
+
+class If(Statement):
+    """IF or CASE. CASE with an operand first assigns it to a slot; `otherwise` is None for CASE without ELSE."""
+
+    branches: tuple[tuple[Sql, Statements], ...]
+    otherwise: Statements | None
+    operand: tuple[int, Sql] | None = None
+
+
+class Loop(Statement):
+    """LOOP, or WHILE if it has a condition."""
+
+    label: str | None
+    condition: Sql | None
+    body: Statements
+
+
+class ForNumbers(Statement):
+    """`FOR slot IN [REVERSE] first..last [BY step] LOOP body END LOOP`."""
+
+    label: str | None
+    slot: int
+    first: Sql
+    last: Sql
+    step: Sql | None
+    is_reverse: bool
+    body: Statements
+
+
+class ForRows(Statement):
+    """FOR over the rows of a query, or of a cursor that the loop opens and closes."""
+
+    label: str | None
+    targets: tuple[Target, ...]
+    query: Query | Open
+    body: Statements
+
+
+class ForEach(Statement):
+    """`FOREACH targets [SLICE slice] IN ARRAY array LOOP body END LOOP`."""
+
+    label: str | None
+    targets: tuple[Target, ...]
+    slice: int
+    array: Sql
+    body: Statements
+
+
+class Exit(Statement):
+    """EXIT or CONTINUE."""
+
+    continues: bool
+    label: str | None
+    condition: Sql | None
+
+
+class Return(Statement):
+    """`RETURN [value]`."""
+
+    value: Sql | None
+
+
+class ReturnNext(Statement):
+    """`RETURN NEXT [value]`. Without a value, it returns the output parameters."""
+
+    value: Sql | None
+
+
+class ReturnQuery(Statement):
+    """`RETURN QUERY query`."""
+
+    query: Query
+
+
+class Raise(Statement):
+    """RAISE. Without a condition, a message and options, it raises the handled error again.
+
+    Attributes:
+        condition: as it is written, and its SQLSTATE.
+        message: the texts around the values of `arguments`.
+    """
+
+    level: str
+    condition: tuple[str, str] | None
+    message: tuple[str, ...]
+    arguments: tuple[Sql, ...]
+    options: tuple[tuple[str, Sql], ...]
+
+
+class Assert(Statement):
+    """`ASSERT condition [, message]`."""
+
+    condition: Sql
+    message: Sql | None
+
+
+class Perform(Statement):
+    """PERFORM. `query` has SELECT in its place."""
+
+    query: Sql
+
+
+class Run(Statement):
+    """A statement of SQL, or EXECUTE, with its `INTO [STRICT] targets`."""
+
+    query: Query
+    targets: tuple[Target, ...]
+    is_strict: bool
+
+
+class Call(Statement):
+    """CALL. `targets` has the variable that each argument is, if it is one."""
+
+    query: Sql
+    targets: tuple[Target | None, ...]
+
+
+class Diagnostics(Statement):
+    """`GET [STACKED] DIAGNOSTICS target = item, ...`."""
+
+    is_stacked: bool
+    items: tuple[tuple[Target, str], ...]
+
+
+class Open(Statement):
+    """OPEN. `arguments` are the slots and values of the parameters of a declared cursor."""
+
+    cursor: int
+    query: Query
+    arguments: tuple[tuple[int, Sql], ...] = ()
+
+
+class Fetch(Statement):
+    """FETCH, or MOVE if it has no targets. `direction` is absolute, relative, forward or backward; no count is ALL."""
+
+    cursor: int
+    direction: str
+    count: Sql | int | None
+    targets: tuple[Target, ...]
+
+
+class Close(Statement):
+    """`CLOSE cursor`."""
+
+    cursor: int
+
+
+class Program(Frozen):
+    """A body. `found` is the slot of FOUND, and so the number of parameters."""
+
+    variables: tuple[Variable, ...]
+    found: int
+    block: Block

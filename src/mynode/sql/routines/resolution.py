@@ -1,0 +1,369 @@
+"""Chooses the routine for a call, by the same rules as for built-in functions (`functions.registry`).
+
+Each routine with the name becomes a candidate whose parameters are in the order of the call's arguments. So names,
+defaults, VARIADIC and polymorphic types are settled before the choice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Final, NoReturn
+
+from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
+from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
+    DatatypeMismatchError,
+    FeatureNotSupportedError,
+    InvalidSchemaNameError,
+    SqlError,
+    UndefinedFunctionError,
+    WrongObjectTypeError,
+)
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import TEMPORARY, is_temporary, real_schema, search_path
+from mynode.relation.routines import Parameter, Routine, TypeReference
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.coercion import matching_type
+from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.named_arguments import in_order
+from mynode.sql.binding.names import current_catalog
+from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.registry import choose, is_aggregate, is_function, resolve_function
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS
+from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.routines.data_types import (
+    ANY_ARRAYS,
+    ANY_COMPATIBLES,
+    POLYMORPHIC,
+    PSEUDO_TYPES,
+    TRIGGER,
+    DataType,
+    referenced_type,
+    row_of,
+)
+from mynode.sql.routines.invocation import Instance
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.casts import CastLevel
+from mynode.values.records import Record
+from mynode.values.types import RECORD, TEXT, UNKNOWN, Category, Row, SqlType, Value, array_of
+
+_SYNTAX: Final = frozenset({"coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof"})
+_COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
+
+
+def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
+    """The routines with this name in a schema, or on the search path in its order."""
+    by_name: dict[tuple[str, str], list[Routine]] | None = catalog.derived.get(named)
+    if by_name is None:
+        by_name = {}
+        for routine in catalog.routines.values():
+            by_name.setdefault((routine.schema, routine.name), []).append(routine)
+        catalog.derived[named] = by_name
+    path = [each for each in search_path() if not is_temporary(each)] if schema is None else [real_schema(schema)]
+    return [routine for each in dict.fromkeys(path) for routine in by_name.get((each, name), ())]
+
+
+def is_visible(name: str, catalog: Catalog) -> bool:
+    """Whether a call without a schema can mean a routine."""
+    return bool(named(None, name, catalog)) and not (name in _SYNTAX or name in WINDOW_FUNCTIONS or is_aggregate(name))
+
+
+class Choice(Frozen):
+    """A routine that can take the arguments of a call.
+
+    Attributes:
+        ordinals: for each argument, the ordinal of its parameter.
+        gathers: whether the last arguments become the array of a VARIADIC parameter.
+        types: the types of all parameters.
+        result: None if a polymorphic type is unknown.
+    """
+
+    routine: Routine
+    ordinals: Sequence[int]
+    gathers: bool
+    types: Sequence[DataType]
+    result: DataType | None
+
+    def wanted(self, ordinal: int) -> SqlType:
+        """The type of an argument for this parameter."""
+        type_ = self.types[ordinal].type
+        return type_.element or type_ if self.gathers and self.routine.parameters[ordinal].mode == "v" else type_
+
+
+def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_from: bool) -> Call:
+    """The call of a function, which can still turn out to be a built-in one. Raises `SqlError`."""
+    catalog = current_catalog()
+    if node.over is not None or node.within_group:
+        raise WrongObjectTypeError(
+            f"{node.name} is not a window function nor an aggregate function", position=node.position
+        )
+    arguments = [binder.bind(argument) for argument in node.arguments]
+    choice = chosen(node, [argument.type for argument in arguments], catalog, "function")
+    if choice is None:
+        ordered = in_order(node)
+        bound = arguments if ordered is node else [binder.bind(argument) for argument in ordered.arguments]
+        return calls.function(node.name, bound, [each.position for each in ordered.arguments], node.position)
+    if choice.routine.result == TRIGGER:
+        raise FeatureNotSupportedError("trigger functions can only be called as triggers", position=node.position)
+    if binder.aggregates_in in ("index expressions", "index predicates"):  # A wrong IMMUTABLE would damage the index.
+        raise FeatureNotSupportedError(
+            "user-defined functions in indexes are not supported",
+            position=node.position,
+            hint="Index a generated column that calls the function.",
+        )
+    return call_of(choice, node, arguments, calls, catalog, in_from=in_from)
+
+
+def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, kind: str) -> Choice | None:
+    """The function or procedure for arguments of these types; None if the call is for a built-in function."""
+    if node.schema not in (None, TEMPORARY, *catalog.schemas):
+        raise InvalidSchemaNameError(f'schema "{node.schema}" does not exist', position=node.position)
+    candidates: dict[Function, Choice] = {}
+    for routine in named(node.schema, node.name, catalog):
+        if (choice := _arranged(routine, node, given, catalog)) is not None:
+            _add_candidate(candidates, choice)
+    may_be_built_in = node.schema is None and kind == "function" and is_function(node.name)
+    built_in = _built_in(node, given) if may_be_built_in else []
+    best = choose([*built_in, *candidates], given, untyped_parameter=False)
+    if may_be_built_in and (not best or best[0] in built_in):
+        if node.variadic:
+            raise FeatureNotSupportedError(
+                "VARIADIC with anything but a simple ARRAY[...] is not supported for built-in functions",
+                position=node.position,
+            )
+        return None
+    if len(best) != 1:
+        _refuse(node, given, kind, is_ambiguous=bool(best))
+    choice = candidates[best[0]]
+    if choice.routine.kind != kind:
+        what, hint = ("a", "procedure, use CALL") if kind == "function" else ("not a", "function, use SELECT")
+        message = f"{_call_text(node, given)} is {what} procedure"
+        raise WrongObjectTypeError(message, position=node.position, hint=f"To call a {hint}.")
+    return choice
+
+
+def _built_in(node: ast.FunctionCall, given: Sequence[SqlType]) -> list[Function]:
+    try:
+        return [] if node.names or node.variadic else [resolve_function(node.name, given, node.position)]
+    except (UndefinedFunctionError, AmbiguousFunctionError):
+        return []
+
+
+def _add_candidate(candidates: dict[Function, Choice], choice: Choice) -> None:
+    """Of candidates with equal types, an earlier schema wins, and then one that needs no VARIADIC or polymorphism."""
+    wanted = tuple(map(choice.wanted, choice.ordinals))
+    for function, other in list(candidates.items()):
+        if function.parameters == wanted:
+            if other.routine.schema != choice.routine.schema or _vagueness(other) < _vagueness(choice):
+                return
+            if _vagueness(other) > _vagueness(choice):
+                del candidates[function]
+    candidates[Function(choice.routine.name, wanted, UNKNOWN, unreachable)] = choice
+
+
+def _vagueness(choice: Choice) -> tuple[int, bool]:
+    types = zip(choice.routine.parameters, choice.types, strict=True)
+    return sum(each.type in POLYMORPHIC or type_.domain is not None for each, type_ in types), choice.gathers
+
+
+def _call_text(node: ast.FunctionCall, given: Sequence[SqlType]) -> str:
+    names = [*[""] * (len(given) - len(node.names)), *(f"{name} => " for name in node.names)]
+    arguments = ", ".join(f"{name}{type_}" for name, type_ in zip(names, given, strict=True))
+    return f"{node.schema}.{node.name}({arguments})" if node.schema else f"{node.name}({arguments})"
+
+
+def _refuse(node: ast.FunctionCall, given: Sequence[SqlType], kind: str, *, is_ambiguous: bool) -> NoReturn:
+    call, casts = f"{kind} {_call_text(node, given)}", "You might need to add explicit type casts."
+    if is_ambiguous:
+        hint = f"Could not choose a best candidate {kind}. {casts}"
+        raise AmbiguousFunctionError(f"{call} is not unique", position=node.position, hint=hint)
+    hint = f"No {kind} matches the given name and argument types. {casts}"
+    raise UndefinedFunctionError(f"{call} does not exist", position=node.position, hint=hint)
+
+
+def _arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog) -> Choice | None:
+    """The routine as a candidate; None if the number or the names of the arguments do not fit."""
+    parameters = routine.parameters
+    open_ = [ordinal for ordinal, each in enumerate(parameters) if each.is_input or routine.kind == "procedure"]
+    count = len(given) - len(node.names)
+    gathers = bool(open_) and parameters[open_[-1]].mode == "v" and not node.variadic and count >= len(open_)
+    if count > len(open_) and not gathers:
+        return None
+    ordinals = [open_[min(number, len(open_) - 1)] for number in range(count)]
+    by_name = {parameters[ordinal].name: ordinal for ordinal in open_[count:]}
+    for name in node.names:
+        if name not in by_name:
+            return None
+        ordinals.append(by_name.pop(name))
+    missing = [parameters[ordinal] for ordinal in open_ if ordinal not in ordinals]
+    if any(parameter.default is None for parameter in missing):
+        return None
+    actual = [(parameters[ordinal], type_) for ordinal, type_ in zip(ordinals, given, strict=True)]
+    actual += [(each, _default(each).type) for each in missing if each.type in POLYMORPHIC]
+    elements = _polymorphic(actual, gathers=gathers)
+    if elements is None:
+        return None
+
+    def type_of(reference: TypeReference) -> DataType | None:
+        if reference not in POLYMORPHIC:
+            return referenced_type(reference, catalog)
+        element = elements.get(reference in _COMPATIBLE)
+        found = element and (array_of(element) if reference in ANY_ARRAYS else element)
+        return None if found is None else DataType(found)
+
+    known = [type_of(each.type) for each in parameters]
+    for ordinal, type_ in zip(ordinals, given, strict=True):
+        if parameters[ordinal].type == RECORD.oid and type_.fields:
+            known[ordinal] = DataType(type_)
+    types = [each or DataType(TEXT) for each in known]
+    return Choice(
+        routine, ordinals, gathers, types, result_type(routine, types, type_of(routine.result)) if all(known) else None
+    )
+
+
+def result_type(routine: Routine, types: Sequence[DataType], declared: DataType | None) -> DataType | None:
+    """The type of a routine's value: a row of its outputs if it has several, or if it is a procedure."""
+    outputs = [(each.name, type_) for each, type_ in zip(routine.parameters, types, strict=True) if each.is_output]
+    if len(outputs) < (1 if routine.kind == "procedure" else 2):
+        return declared
+    names = [name or f"column{number}" for number, (name, _) in enumerate(outputs, 1)]
+    return row_of(names, [type_ for _, type_ in outputs])
+
+
+def _polymorphic(actual: Sequence[tuple[Parameter, SqlType]], *, gathers: bool) -> Mapping[bool, SqlType] | None:
+    """What `anyelement` (False) and `anycompatible` (True) stand for; None if the arguments contradict each other."""
+    found: dict[bool, SqlType] = {}
+    for parameter, given in actual:
+        if parameter.type not in POLYMORPHIC:
+            continue
+        type_ = given
+        name, is_compatible = PSEUDO_TYPES[parameter.type], parameter.type in _COMPATIBLE
+        if type_ is not UNKNOWN and parameter.type in ANY_ARRAYS and not (gathers and parameter.mode == "v"):
+            if type_.element is None:
+                return None
+            type_ = type_.element.base
+        elif (name.endswith("nonarray") and type_.element) or (
+            name == "anyenum" and type_.category is not Category.ENUM
+        ):
+            return None
+        before = found.get(is_compatible, UNKNOWN)
+        common = matching_type((before, type_))
+        if common is None or (not is_compatible and UNKNOWN not in (before, type_) and before != type_):
+            return None
+        found[is_compatible] = common
+    if found.get(True) is UNKNOWN:
+        found[True] = TEXT
+    return {family: type_ for family, type_ in found.items() if type_ is not UNKNOWN}
+
+
+def _default(parameter: Parameter) -> Expression:
+    try:
+        with as_stored():
+            return default_binder().bind(parse_stored_expression(parameter.default or "NULL"))
+    except SqlError as error:
+        error.position = None
+        raise
+    except RecursionError:  # CREATE OR REPLACE can make a default call its own function.
+        raise DatatypeMismatchError(f'the default of parameter "{parameter.name}" refers to itself') from None
+
+
+def default_binder() -> Binder:
+    """A binder for the default of a parameter."""
+    return Binder(Scope(), ParameterTypes({}), ColumnIds(), "DEFAULT expressions")
+
+
+# --- the call ---------------------------------------------------------------------------------------------------------
+
+
+def call_of(
+    choice: Choice,
+    node: ast.FunctionCall,
+    arguments: Sequence[Expression],
+    calls: TypedCalls,
+    catalog: Catalog,
+    *,
+    in_from: bool,
+) -> Call:
+    """The call with one argument for each input of the routine."""
+    routine = choice.routine
+    if choice.result is None:
+        raise DatatypeMismatchError(
+            "could not determine polymorphic type because input has type unknown", position=node.position
+        )
+    values: list[Expression] = []
+    for ordinal, parameter in enumerate(routine.parameters):
+        given = [
+            calls.coerced(argument, choice.wanted(ordinal), CastLevel.IMPLICIT, written.position)
+            for argument, written, target in zip(arguments, node.arguments, choice.ordinals, strict=True)
+            if target == ordinal
+        ]
+        type_ = choice.types[ordinal].type
+        if choice.gathers and parameter.mode == "v":
+            values.append(Call(_array_function(type_, catalog), tuple(given)))
+        elif parameter.is_input:
+            values.append(given[0] if given else calls.coerced(_default(parameter), type_, CastLevel.ASSIGNMENT, 0))
+    CALLED.get([]).append((routine, node))
+    if (notes := current_notes()) is not None:
+        notes.routines[id(node)] = routine
+    key = (Instance, routine.id, in_from, *[each.type for each in choice.types])
+    if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
+        catalog.derived[key] = _function(Instance(routine, choice.types, choice.result), in_from=in_from)
+    return Call(catalog.derived[key], tuple(values))
+
+
+def _array_function(type_: SqlType, catalog: Catalog) -> Function:
+    new = Function("array", (type_.element or type_,), type_, lambda *values: values, strict=False, variadic=True)
+    found: Function = catalog.derived.setdefault((_array_function, type_), new)
+    return found
+
+
+def _function(instance: Instance, *, in_from: bool) -> Function:
+    routine, result = instance.routine, instance.result.type
+    pairs = zip(instance.parameters, routine.parameters, strict=True)
+    function = Function(
+        routine.name,
+        tuple(type_.type for type_, parameter in pairs if parameter.is_input),
+        result,
+        instance.call,
+        strict=routine.is_strict,
+        nullable=True,
+        takes_context=True,
+        volatile=routine.volatility == "v",
+        routine=routine,
+    )
+    outputs = routine.outputs
+    column = outputs[0].name if in_from and len(outputs) == 1 and outputs[0].name else routine.name
+    if routine.returns_set:
+        return replace(function, columns=((column, result),), rows=instance.rows)
+    if not in_from:
+        return function
+
+    def one_row(context: ExecutionContext, *arguments: Value) -> Row:
+        return (None if routine.is_strict and None in arguments else instance.call(context, *arguments),)
+
+    return replace(function, strict=False, columns=((column, result),), rows=one_row)
+
+
+def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]]) -> Call:
+    """The call of a function that returns `record`, for the columns of `AS (name type, ...)`."""
+    wanted = row_of([name for name, _ in columns], [DataType(type_) for _, type_ in columns])
+    function = call.function
+    rows = function.rows or unreachable("in FROM, a routine returns rows")
+
+    def converted(context: ExecutionContext, *arguments: Value) -> Iterator[Value]:
+        for row in rows(context, *arguments):
+            if isinstance(row, Record) and len(row.values) != len(columns):
+                raise DatatypeMismatchError("function return row and query-specified return row do not match")
+            yield wanted.convert(row, RECORD, context)
+
+    typed = replace(function, result=wanted.type, columns=((function.name, wanted.type),), rows=converted)
+    return replace(call, function=typed)

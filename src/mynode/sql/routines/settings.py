@@ -1,0 +1,95 @@
+"""The session's settings as routines see and change them: SET inside a body, and the SET clause of a routine."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Final
+
+from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
+from mynode.relation.names import is_temporary, read_path, search_path, use_search_path, with_temporary
+from mynode.relation.roles import DEFINER, identity, use_identity
+from mynode.sql.engine import ParsedStatement
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.plan.result import Completion
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
+from mynode.values.types import TEXT, Row, SqlType
+
+_PATH: Final = "search_path"
+_MENTIONS_TEMPORARY: Final = re.compile(r"\b(temp|temporary|pg_temp)\b", re.IGNORECASE)
+
+
+def value_of(name: str, context: ExecutionContext) -> str | None:
+    """The value of a setting; None if it has none."""
+    try:
+        return None if context.settings is None else context.settings.get(name)
+    except UndefinedSettingError:
+        return None
+
+
+def as_text(name: str, values: Sequence[str]) -> str:
+    """The value of a setting that was given as a list."""
+    return ", ".join(map(quoted, values) if name == _PATH else values)
+
+
+def refresh(context: ExecutionContext) -> None:
+    """Let the next statements see the changed settings. A SECURITY DEFINER routine keeps its role."""
+    if context.settings is not None:
+        who = identity()
+        context.settings.set_variables()
+        if who.login_id == DEFINER:
+            use_identity(who)
+
+
+@contextmanager
+def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionContext) -> Iterator[None]:
+    """A block in which these settings hold."""
+    session, path = context.settings, search_path()
+    before: list[tuple[str, str]] = []
+    try:
+        for name, values in settings:
+            if session is not None:
+                old = value_of(name, context) or ""
+                session.set(name, as_text(name, values), local=True, catalog=context.unrecorded_catalog())
+                before.append((name, old))
+            elif name == _PATH:
+                own, temporary = read_path(as_text(name, values), identity().role), next(filter(is_temporary, path), "")
+                use_search_path(with_temporary(own, temporary) if temporary else own)
+        refresh(context)
+        yield
+    finally:
+        use_search_path(path)
+        while session is not None and before:
+            session.set(*before.pop(), local=True, catalog=context.unrecorded_catalog())
+        refresh(context)
+
+
+def prepare_for(parsed: ParsedStatement, context: ExecutionContext) -> None:
+    """Give the session its temporary schema, if the statement may create something in it."""
+    is_needed = not any(map(is_temporary, search_path())) and _MENTIONS_TEMPORARY.search(parsed.text)
+    if is_needed and context.settings is not None:
+        context.settings.begin_temporary(context.random)
+        refresh(context)
+
+
+def run_control(
+    statement: ast.TransactionControl | ast.SessionControl, context: ExecutionContext, command: str
+) -> tuple[Sequence[str], Sequence[SqlType], list[Row], Completion]:
+    """Run SET or SHOW; returns the fields of a `frames.Result`. Other statements about the session are refused."""
+    session = context.settings
+    match statement:
+        case ast.SetVariable(str() as name, values, local) if session is not None:
+            text = None if values is None else as_text(name, values)
+            session.set(name, text, local=local, catalog=context.unrecorded_catalog())
+            refresh(context)
+            return (), (), [], Completion("SET", -1)
+        case ast.Show(str() as name) if session is not None:
+            return (name,), (TEXT,), [(session.get(name),)], Completion("SHOW", 1)
+    if isinstance(statement, ast.TransactionControl):
+        raise FeatureNotSupportedError(
+            f"{command} is not supported inside a function, procedure or DO block",
+            hint="End the transaction in the caller. To undo a part of the work, use a block with EXCEPTION.",
+        )
+    raise FeatureNotSupportedError(f"{command} is not supported inside a function, procedure or DO block")

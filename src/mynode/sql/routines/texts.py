@@ -1,0 +1,120 @@
+"""Routines and triggers as PostgreSQL writes them, for `pg_get_functiondef`, dumps and messages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import count
+from typing import Final
+
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import search_path
+from mynode.relation.routines import Parameter, Routine, Trigger
+from mynode.relation.schema import Table, View
+from mynode.sql.binding.names import shown
+from mynode.sql.routines.data_types import type_text
+from mynode.sql.syntax.keywords import quoted, string_literal
+from mynode.sql.syntax.tokens import tokenize
+
+_MODES: Final = {"i": "IN ", "o": "OUT ", "b": "INOUT ", "v": "VARIADIC ", "t": ""}
+
+
+def name_text(routine: Routine) -> str:
+    """The name, with its schema unless that is on the search path."""
+    return (
+        quoted(routine.name) if routine.schema in search_path() else f"{quoted(routine.schema)}.{quoted(routine.name)}"
+    )
+
+
+def signature_text(routine: Routine, catalog: Catalog) -> str:
+    """`name(type,type)`."""
+    return f"{name_text(routine)}({','.join(type_text(each, catalog) for each in routine.signature)})"
+
+
+def parameters_text(routine: Routine, catalog: Catalog, *, with_defaults: bool) -> str:
+    """What stands between the parentheses after the name."""
+    parameters = (each for each in routine.parameters if each.mode != "t")
+    return _parameters(parameters, catalog, shows_in=routine.kind == "procedure", with_defaults=with_defaults)
+
+
+def _parameters(parameters: Iterable[Parameter], catalog: Catalog, *, shows_in: bool, with_defaults: bool) -> str:
+    return ", ".join(
+        (_MODES[each.mode] if shows_in or each.mode != "i" else "")
+        + (f"{quoted(each.name)} " if each.name else "")
+        + type_text(each.type, catalog)
+        + (f" DEFAULT {each.default}" if with_defaults and each.default is not None else "")
+        for each in parameters
+    )
+
+
+def result_text(routine: Routine, catalog: Catalog) -> str | None:
+    """What follows RETURNS; None for a procedure."""
+    if columns := [each for each in routine.parameters if each.mode == "t"]:
+        return f"TABLE({_parameters(columns, catalog, shows_in=False, with_defaults=False)})"
+    return None if routine.kind == "procedure" else "SETOF " * routine.returns_set + type_text(routine.result, catalog)
+
+
+def routine_definition(routine: Routine, catalog: Catalog) -> str:
+    """The statement that creates the routine."""
+    name, result = f"{quoted(routine.schema)}.{quoted(routine.name)}", result_text(routine, catalog)
+    options = [
+        {"i": "IMMUTABLE", "s": "STABLE"}.get(routine.volatility),
+        {"s": "PARALLEL SAFE", "r": "PARALLEL RESTRICTED"}.get(routine.parallel),
+        routine.is_strict and "STRICT",
+        routine.is_definer and "SECURITY DEFINER",
+        routine.is_leakproof and "LEAKPROOF",
+        routine.cost not in (None, 100) and f"COST {routine.cost:g}",
+        routine.rows not in (None, 1000) and f"ROWS {routine.rows:g}",
+    ]
+    tag = next(tag for number in count() if (tag := f"${routine.kind}{'x' * number}") not in routine.body) + "$"
+    lines = [
+        f"CREATE OR REPLACE {routine.kind.upper()} {name}({parameters_text(routine, catalog, with_defaults=True)})",
+        result and f" RETURNS {result}",
+        f" LANGUAGE {routine.language}",
+        "".join(f" {option}" for option in options if option),
+        *(f" SET {setting} TO {', '.join(map(string_literal, values))}" for setting, values in routine.settings),
+        f"AS {tag}{routine.body}{tag}",
+    ]
+    return "".join(f"{line}\n" for line in lines if line)
+
+
+def trigger_definition(trigger: Trigger, relation: Table | View, catalog: Catalog, *, pretty: bool) -> str:
+    """The statement that creates the trigger."""
+    columns = ", ".join(quoted(_column_names(relation)[slot]) for slot in trigger.columns)
+    events = [f"UPDATE OF {columns}" if event == "UPDATE" and columns else event for event in trigger.events]
+    tables = [(word, name) for word, name in (("OLD", trigger.old_table), ("NEW", trigger.new_table)) if name]
+    parts = [
+        f"CREATE {'CONSTRAINT ' * trigger.is_constraint}TRIGGER {quoted(trigger.name)} {trigger.timing}",
+        f"{' OR '.join(events)} ON {shown(relation.key, None if pretty else ())}",
+        trigger.is_constraint and f"{'NOT ' * (not trigger.deferrable)}DEFERRABLE",
+        trigger.is_constraint and f"INITIALLY {'DEFERRED' if trigger.deferred else 'IMMEDIATE'}",
+        bool(tables) and "REFERENCING",
+        *(f"{word} TABLE AS {quoted(name)}" for word, name in tables),
+        f"FOR EACH {'ROW' if trigger.for_each_row else 'STATEMENT'}",
+        trigger.condition and f"WHEN ({condition_text(trigger, relation)})",
+        action_text(trigger, catalog),
+    ]
+    return " ".join(part for part in parts if isinstance(part, str))
+
+
+def action_text(trigger: Trigger, catalog: Catalog) -> str:
+    """The end of a trigger's definition."""
+    arguments = ", ".join(map(string_literal, trigger.arguments))
+    return f"EXECUTE FUNCTION {name_text(catalog.routines[trigger.function])}({arguments})"
+
+
+def condition_text(trigger: Trigger, relation: Table | View) -> str | None:
+    """The condition of WHEN with the current names of its columns."""
+    text = trigger.condition
+    if text is None:
+        return None
+    names = {name: _column_names(relation)[slot] for name, slot in trigger.condition_columns}
+    tokens = list(tokenize(text))
+    for row, dot, column in reversed(list(zip(tokens, tokens[1:], tokens[2:], strict=False))):
+        if row.value in ("old", "new") and dot.symbol == "." and column.value in names:
+            start = column.position - 1
+            text = text[:start] + quoted(names[column.value]) + text[start + len(column.text) :]
+    return text
+
+
+def _column_names(relation: Table | View) -> dict[int, str]:
+    return {column.slot: column.name for column in relation.columns} if isinstance(relation, Table) else {}

@@ -1,0 +1,165 @@
+"""CREATE, ALTER, DROP and COMMENT ON of triggers, and ALTER TABLE ... ENABLE and DISABLE TRIGGER."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.sql_errors import (
+    DuplicateColumnError,
+    DuplicateObjectError,
+    FeatureNotSupportedError,
+    InvalidObjectDefinitionError,
+    SqlError,
+    UndefinedObjectError,
+    WrongObjectTypeError,
+)
+from mynode.relation.catalog import new_id, put_object
+from mynode.relation.roles import EXECUTE, OWNERSHIP, USAGE
+from mynode.relation.routines import Trigger
+from mynode.relation.schema import NO_ID, Table, View
+from mynode.sql.binding.names import TableNames, find_column
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.plan.expressions import columns_in
+from mynode.sql.routines import syntax
+from mynode.sql.routines.data_types import TRIGGER
+from mynode.sql.routines.definitions import check_needs, find_routine
+from mynode.sql.routines.triggers import bind_condition
+from mynode.sql.schema.defining import for_storing
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+
+_MAY_ADD_TRIGGERS: Final = "t"
+
+
+def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context: ExecutionContext) -> str:
+    """Carry out the statement. Returns its command tag; raises `SqlError`."""
+    name = statement.table
+    is_new = isinstance(statement, syntax.CreateTrigger)
+    tag = statement.tag if isinstance(statement, syntax.ChangeTriggers) else f"{'CREATE' if is_new else 'DROP'} TRIGGER"
+    if not isinstance(statement, syntax.CreateTrigger) and statement.if_exists and not tables.has(name):
+        tables.skip(f'relation "{name}" does not exist')
+        return tag
+    relation = tables.view(name) or tables.find(name)
+    tables.need(_MAY_ADD_TRIGGERS if is_new else OWNERSHIP, relation)
+    check_needs(tables)
+    triggers = {trigger.name: trigger for trigger in relation.triggers}
+    match statement:
+        case syntax.CreateTrigger():
+            new = _created(statement, relation, tables)
+            old = triggers.get(new.name)
+            if old is not None and (not statement.or_replace or old.is_constraint):
+                raise _duplicate(new.name, relation)
+            triggers[new.name] = replace(new, id=old.id if old else new_id(context.transaction))
+        case syntax.DropTrigger() if statement.if_exists and statement.name not in triggers:
+            tables.skip(f'trigger "{statement.name}" for relation "{name}" does not exist')
+            return tag
+        case syntax.DropTrigger():
+            del triggers[_existing(statement.name, relation)]
+        case syntax.ChangeTriggers():
+            for which, fields in statement.changes:
+                for each in list(triggers) if which is None else [_existing(which, relation)]:
+                    if fields.get("name") in triggers:
+                        raise _duplicate(fields["name"], relation)
+                    triggers[each] = replace(triggers[each], **fields)
+    in_order = tuple(sorted(triggers.values(), key=lambda trigger: trigger.name))
+    put_object(context.transaction, replace(relation, triggers=in_order))
+    return tag
+
+
+def _existing(name: str, relation: Table | View) -> str:
+    if all(trigger.name != name for trigger in relation.triggers):
+        raise UndefinedObjectError(f'trigger "{name}" for table "{relation.name}" does not exist')
+    return name
+
+
+def _duplicate(name: str, relation: Table | View) -> DuplicateObjectError:
+    return DuplicateObjectError(f'trigger "{name}" for relation "{relation.name}" already exists')
+
+
+def _created(statement: syntax.CreateTrigger, relation: Table | View, tables: TableNames) -> Trigger:
+    trigger = Trigger(NO_ID, function=NO_ID, **statement.fields)
+    if statement.or_replace and trigger.is_constraint:
+        raise FeatureNotSupportedError("CREATE OR REPLACE CONSTRAINT TRIGGER is not supported")
+    _check_kind(trigger, relation, has_columns=bool(statement.columns))
+    _check_transition_tables(trigger, relation, has_columns=bool(statement.columns))
+    if trigger.condition is not None:
+        trigger = _with_condition(trigger, trigger.condition, relation)
+    function = find_routine(syntax.Signature(statement.function, ()), "function", tables.catalog)
+    if function.result != TRIGGER:
+        raise InvalidObjectDefinitionError(f"function {statement.function} must return type trigger")
+    tables.need(USAGE, tables.catalog.schemas[function.schema])
+    tables.need(EXECUTE, function)
+    check_needs(tables)
+    slots: list[int] = []
+    for column in statement.columns:
+        if not isinstance(relation, Table):
+            raise FeatureNotSupportedError("triggers on views cannot have column lists")
+        slot = relation.columns[find_column(relation, column.name, column.position)].slot
+        if slot in slots:
+            raise DuplicateColumnError(f'column "{column.name}" specified more than once')
+        slots.append(slot)
+    return replace(trigger, function=function.id, columns=tuple(slots))
+
+
+def _check_kind(trigger: Trigger, relation: Table | View, *, has_columns: bool) -> None:
+    is_instead = trigger.timing == "INSTEAD OF"
+    if isinstance(relation, Table) and is_instead:
+        raise WrongObjectTypeError(f'"{relation.name}" is a table', detail="Tables cannot have INSTEAD OF triggers.")
+    if isinstance(relation, View) and ((trigger.for_each_row and not is_instead) or "TRUNCATE" in trigger.events):
+        detail = "Views cannot have TRUNCATE triggers, nor row-level BEFORE or AFTER triggers."
+        raise WrongObjectTypeError(f'"{relation.name}" is a view', detail=detail)
+    if trigger.for_each_row and "TRUNCATE" in trigger.events:
+        raise FeatureNotSupportedError("TRUNCATE FOR EACH ROW triggers are not supported")
+    if is_instead and not trigger.for_each_row:
+        raise FeatureNotSupportedError("INSTEAD OF triggers must be FOR EACH ROW")
+    if is_instead and (trigger.condition is not None or has_columns):
+        raise FeatureNotSupportedError(
+            f"INSTEAD OF triggers cannot have {'column lists' if has_columns else 'WHEN conditions'}"
+        )
+
+
+def _check_transition_tables(trigger: Trigger, relation: Table | View, *, has_columns: bool) -> None:
+    if trigger.old_table is None and trigger.new_table is None:
+        return
+    if isinstance(relation, View):
+        raise WrongObjectTypeError(
+            f'"{relation.name}" is a view', detail="Triggers on views cannot have transition tables."
+        )
+    if trigger.timing != "AFTER":
+        raise InvalidObjectDefinitionError("transition table name can only be specified for an AFTER trigger")
+    if len(trigger.events) > 1 or has_columns or trigger.events == ("TRUNCATE",):
+        raise FeatureNotSupportedError(
+            "a trigger with transition tables needs one event without a column list, not TRUNCATE"
+        )
+    if trigger.new_table is not None and trigger.events == ("DELETE",):
+        raise InvalidObjectDefinitionError("NEW TABLE can only be specified for an INSERT or UPDATE trigger")
+    if trigger.old_table is not None and trigger.events == ("INSERT",):
+        raise InvalidObjectDefinitionError("OLD TABLE can only be specified for a DELETE or UPDATE trigger")
+    if trigger.old_table == trigger.new_table:
+        raise InvalidObjectDefinitionError("OLD TABLE name and NEW TABLE name cannot be the same")
+
+
+def _with_condition(trigger: Trigger, text: str, relation: Table | View) -> Trigger:
+    """The trigger with its checked condition, and with the columns that this names."""
+    try:
+        tree = parse_stored_expression(text)
+        condition, old, new = bind_condition(trigger, relation, tree)
+        text = for_storing(ast.StoredExpression(tree, text), lambda node: bind_condition(trigger, relation, node))
+    except SqlError as error:
+        error.position = None
+        raise
+    used = columns_in(condition)
+    if used and not trigger.for_each_row:
+        raise InvalidObjectDefinitionError("statement trigger's WHEN condition cannot reference column values")
+    for event, name, columns in (("INSERT", "OLD", old), ("DELETE", "NEW", new)):
+        if event in trigger.events and not used.isdisjoint(columns):
+            raise InvalidObjectDefinitionError(f"{event} trigger's WHEN condition cannot reference {name} values")
+    stored = relation.columns if isinstance(relation, Table) else ()
+    if trigger.timing == "BEFORE" and any(
+        column.generated and value in used for column, value in zip(stored, new, strict=False)
+    ):
+        raise InvalidObjectDefinitionError("BEFORE trigger's WHEN condition cannot reference NEW generated columns")
+    names = {node.column for node in ast.walk(tree) if isinstance(node, ast.ColumnReference)}
+    named = tuple((column.name, column.slot) for column in stored if column.name in names)
+    return replace(trigger, condition=text, condition_columns=named)

@@ -1,0 +1,222 @@
+"""Fires triggers. Those of one kind fire in the order of their names.
+
+    BEFORE statement ─► each row: BEFORE or INSTEAD OF, the write ─► foreign keys ─► AFTER rows ─► AFTER statement
+
+The WHEN of an AFTER trigger is tested when the row is written. A deferred trigger waits in the transaction's
+`Deferral`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import partial
+from typing import Final
+
+from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
+from mynode.relation.catalog import Catalog
+from mynode.relation.routines import Trigger
+from mynode.relation.schema import Table, View
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.names import use_types
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.session_context import as_stored, session_context
+from mynode.sql.catalog.objects import FIRST_ID, objects_of
+from mynode.sql.execution.compiler import Compiler, RowsFunction
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.plan.expressions import Expression, PlanColumn
+from mynode.sql.routines import settings
+from mynode.sql.routines.activation import running_in
+from mynode.sql.routines.data_types import DataType, rows_of
+from mynode.sql.routines.invocation import Instance
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.arrays import Vector
+from mynode.values.records import Record
+from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, Value, array_of
+
+_OTHER_VARIABLES: Final = [
+    DataType(each) for each in (NAME, TEXT, TEXT, TEXT, OID, NAME, NAME, NAME, INTEGER, TEXT_ARRAY)
+]
+"""The types of `plpgsql.nodes.TRIGGER_VARIABLES` after NEW and OLD."""
+
+
+def bind_condition(
+    trigger: Trigger, relation: Table | View, tree: ast.Expression | None = None
+) -> tuple[Expression, tuple[PlanColumn, ...], tuple[PlanColumn, ...]]:
+    """The condition of WHEN, and the columns of OLD and of NEW. `tree` is given before it is stored."""
+    ids, names = ColumnIds(), [column.name for column in relation.columns]
+    if isinstance(relation, Table):
+        written = {slot: name for name, slot in trigger.condition_columns}
+        names = [
+            written.get(each.slot) or "'" * (each.name in written.values()) + each.name for each in relation.columns
+        ]
+    types = [column.type.base for column in relation.columns]
+    old, new = (
+        tuple(ids.column(name, type_, nullable=True, source=row) for name, type_ in zip(names, types, strict=True))
+        for row in ("old", "new")
+    )
+    binder = Binder(Scope((Source("old", old), Source("new", new))), ParameterTypes({}), ids, "trigger WHEN conditions")
+    if tree is not None:
+        return binder.condition(tree, "WHEN"), old, new
+    with as_stored():
+        return binder.condition(parse_stored_expression(trigger.condition or "true"), "WHEN"), old, new
+
+
+class _Ready:
+    """A trigger with its compiled condition and its function, for one version of the catalog."""
+
+    __slots__ = ("_facts", "_function", "_row", "_types", "condition", "trigger")
+
+    def __init__(self, trigger: Trigger, table: Table, catalog: Catalog) -> None:
+        routine = catalog.routines.get(trigger.function)
+        if routine is None:
+            raise UndefinedFunctionError(f'the function of trigger "{trigger.name}" does not exist')
+        self.trigger = trigger
+        self.condition: RowsFunction | None = None
+        if trigger.condition is not None:
+            use_types(catalog)
+            condition, old, new = bind_condition(trigger, table)
+            self.condition = Compiler((*old, *new)).rows(condition, ())
+        self._row = rows_of(table)
+        self._types = [self._row, self._row, *_OTHER_VARIABLES]
+        self._function = Instance(routine, (), self._row)
+        oid = FIRST_ID + table.id if table.id else objects_of(catalog).oid_of(table.key)
+        arguments = Vector(trigger.arguments) if trigger.arguments else None
+        self._facts = oid, table.name, table.name, table.schema, len(trigger.arguments), arguments
+
+    def applies(self, old: Row | None, new: Row | None, context: ExecutionContext) -> bool:
+        if self.condition is None:
+            return True
+        nulls = (None,) * len(self._row.fields)
+        return bool(self.condition([(old or nulls) + (new or nulls)], context))
+
+    def fire(
+        self, event: str, old: Row | None, new: Row | None, changed: _Changed | None, context: ExecutionContext
+    ) -> Row | None:
+        """Run the function. Returns the row that it returns."""
+        trigger, names = self.trigger, self._row.names
+        rows = [None if row is None else Record(names, row) for row in (new, old)]
+        about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event
+        tables: dict[str, tuple[Value, SqlType]] = {}
+        if changed is not None and (trigger.old_table or trigger.new_table):
+            type_ = array_of(self._row.type) or TEXT_ARRAY
+            pairs = zip((trigger.old_table, trigger.new_table), changed.tables(), strict=True)
+            tables = {name: (table, type_) for name, table in pairs if name is not None}
+        activation = running_in(context).activation
+        activation.trigger_depth += 1
+        try:
+            (result,) = self._function.invoke(context, (*rows, *about, *self._facts), self._types, tables)
+        finally:
+            activation.trigger_depth -= 1
+        if result is not None and not isinstance(result, Record):
+            raise DatatypeMismatchError("returned row structure does not match the structure of the triggering table")
+        return None if result is None else result.values
+
+
+class _Changed:
+    """The rows of the transition tables."""
+
+    __slots__ = ("_tables", "new", "old")
+
+    def __init__(self) -> None:
+        self.old: list[Record] = []
+        self.new: list[Record] = []
+        self._tables: tuple[Row, Row] = (), ()
+
+    def tables(self) -> tuple[Row, Row]:
+        if (len(self.old), len(self.new)) != tuple(map(len, self._tables)):
+            self._tables = tuple(self.old), tuple(self.new)
+        return self._tables
+
+
+class Firing:
+    """The triggers of one table for one event, during one statement. Creating it fires the BEFORE statement triggers.
+
+    Args:
+        table: for a view, the table that stands in for it.
+        assigned: for UPDATE, the ordinals of the columns after SET.
+    """
+
+    __slots__ = ("_after", "_before", "_changed", "_context", "_event", "_names", "_running")
+
+    def __init__(self, table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> None:
+        self._event = event
+        self._context = context
+        running = self._running = running_in(context)
+        ready = _triggers(table, event, assigned, context)
+        self._before = [each for each in ready if each.trigger.for_each_row and each.trigger.timing != "AFTER"]
+        self._after = [each for each in ready if each.trigger.for_each_row and each.trigger.timing == "AFTER"]
+        is_first = (table.key, event) not in running.begun
+        changed = running.begun.setdefault((table.key, event), _Changed())
+        has_tables = any(each.trigger.old_table or each.trigger.new_table for each in ready)
+        self._changed: _Changed | None = changed if has_tables else None
+        self._names = tuple(column.name for column in table.columns) if has_tables else ()
+        last = []
+        for each in ready if is_first else ():
+            if not each.trigger.for_each_row and each.applies(None, None, context):
+                if each.trigger.timing == "BEFORE":
+                    each.fire(event, None, None, None, context)
+                else:
+                    last.append(partial(each.fire, event, None, None, self._changed, context))
+        running.after_statement.extendleft(reversed(last))
+
+    def before(self, old: Row | None, new: Row | None) -> Row | None:
+        """Fire the BEFORE or INSTEAD OF triggers for a row. Returns the row to write or delete; None to skip it."""
+        for each in self._before:
+            if each.applies(old, new, self._context):
+                returned = each.fire(self._event, old, new, None, self._context)
+                if returned is None:
+                    return None
+                new = None if new is None else returned
+        return old if new is None else new
+
+    def after(self, old: Row | None, new: Row | None) -> None:
+        """Note that a row was written."""
+        context, changed = self._context, self._changed
+        if not self._after and changed is None:
+            return
+        context.memory.keep([row for row in (old, new) if row is not None])
+        if changed is not None:
+            changed.old += [] if old is None else [Record(self._names, old)]
+            changed.new += [] if new is None else [Record(self._names, new)]
+        for each in self._after:
+            if each.applies(old, new, context):
+                fire = partial(each.fire, self._event, old, new, changed)
+                if context.deferral is not None and context.deferral.is_deferred(each.trigger):
+                    context.deferral.postpone((each.trigger, fire))
+                else:
+                    self._running.after_rows.append(partial(fire, context))
+
+
+def _triggers(table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> list[_Ready]:
+    if not table.triggers:
+        return []
+    catalog = context.unrecorded_catalog()
+    off = ("D", "O" if settings.value_of("session_replication_role", context) == "replica" else "R")
+    slots = {column.slot for ordinal, column in enumerate(table.columns) if ordinal in assigned or column.generated}
+    found: list[_Ready] = []
+    for trigger in table.triggers:
+        is_about_others = event == "UPDATE" and trigger.columns and slots.isdisjoint(trigger.columns)
+        if event in trigger.events and trigger.enabled not in off and not is_about_others:
+            key = (_Ready, trigger.id, trigger.condition and session_context())
+            if key not in catalog.derived:
+                catalog.derived[key] = _Ready(trigger, table, catalog)
+            found.append(catalog.derived[key])
+    return found
+
+
+def truncate(tables: Sequence[Table], execute: Execute) -> Execute:
+    """Wrap a TRUNCATE so that it fires the triggers of its tables."""
+
+    def run(context: ExecutionContext) -> Execution:
+        activation = running_in(context).activation
+        outer, activation.changing = activation.changing, [*activation.changing, *tables]
+        try:
+            for table in tables:
+                Firing(table, "TRUNCATE", (), context)
+        finally:
+            activation.changing = outer
+        return execute(context)
+
+    return run
