@@ -128,3 +128,13 @@ def test_an_embedded_database_goes_on_without_a_gap(tmp_path):
         with closing(mynode.connect(f"file:{tmp_path}", autocommit=True)) as connection:
             connection.run("CREATE SEQUENCE IF NOT EXISTS s", ())
             assert connection.run("SELECT nextval('s')", ()).rows == [(expected,)]
+
+
+@pytest.mark.parametrize("before", [(), ("BEGIN", "DROP TABLE t", "CREATE TABLE t (id SERIAL, a INTEGER)")])
+async def test_a_statement_that_turns_out_not_to_be_short_leaves_no_gap(nursery, autojump_clock, before):
+    _, _, (client, _, _) = await started(nursery)
+    for sql in before:
+        await client.execute(sql)
+    for rows in (1, 1, 1, 1, 700, 1):
+        await client.execute("INSERT INTO t (a) SELECT generate_series(1, $1) RETURNING repeat('x', 500)", rows)
+    assert await client.execute("SELECT count(*), max(id) FROM t") == [(705, 705)]

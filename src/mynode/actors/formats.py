@@ -22,7 +22,8 @@ from mynode.base.versions import FORMAT
 from mynode.machine.commands import TransactionCommand
 from mynode.mvcc.keyspace import COUNTERS
 from mynode.mvcc.readset import ReadSet
-from mynode.relation.defaults import BEGAN_WITH_LEVELS, began_with_levels
+from mynode.relation.defaults import began_with_levels
+from mynode.relation.keys import BEGAN_WITH_LEVELS
 
 MARK: Final = COUNTERS + b"format %d" % FORMAT
 """Its value is empty. Older versions store it like any other write, and never read it."""

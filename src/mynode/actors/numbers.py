@@ -90,7 +90,7 @@ class NumbersActor:
     def take(self, counter: int, numbering: Numbering, count: int) -> Grant | None:
         """See `NumberSource.take`."""
         keeper = self.keeper()
-        return keeper and keeper.take(counter, numbering, count)
+        return None if keeper is None else keeper.take(counter, numbering, count)
 
     def take_back(self, returned: ReturnNumbers) -> None:
         """See `ReturnNumbers`."""

@@ -137,7 +137,7 @@ class Connection:
         """
         self.check_open()
         if timeout is not None and not timeout >= 0:
-            raise errors.ProgrammingError("the timeout must be a number of seconds that is not negative, or None")
+            raise errors.ProgrammingError("the timeout must be None, or at least 0 seconds", sqlstate="22023")
         with errors.translated_errors():
             return self._session.notifications(inf if timeout is None else timeout)
 

@@ -22,6 +22,7 @@ from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, LARGEST_
 from mynode.base.pausing import borrowed
 from mynode.base.sql_errors import SequenceLimitError
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counter_records import (
     CounterErrand,
     Grant,
@@ -130,11 +131,13 @@ class Numbers:
             end.
     """
 
-    __slots__ = ("_pool", "_taken", "last")
+    __slots__ = ("_own", "_pool", "_taken", "last")
 
     def __init__(self, pool: NumberPool, last: dict[int, int] | None = None) -> None:
         self._pool = pool
         self._taken: list[tuple[int, Grant]] = []
+        self._own: tuple[WriteSet, dict[bytes, bytes]] | None = None
+        """The records of the transaction's own counters before this execution."""
         self.last = {} if last is None else last
 
     def next(self, sequence: Sequence, transaction: Transaction) -> int:
@@ -146,6 +149,8 @@ class Numbers:
             count: int = msgpack.unpackb(own)
             if (found := sequence.number(count)) is None:
                 raise _exhausted(sequence)
+            self._own = self._own or (writes, {})
+            self._own[1].setdefault(key, own)
             writes.overwrite(key, count_record(count + 1))
             number = found
         self.last.pop(sequence.id, None)
@@ -194,6 +199,11 @@ class Numbers:
         """Return the numbers that were taken without waiting, because the execution is undone."""
         while self._taken:
             self._pool.source.give_back(ReturnNumbers(*self._taken.pop()))
+        if self._own is not None:
+            (writes, records), self._own = self._own, None
+            for key, record in records.items():
+                if writes.values.get(key) is not None:
+                    writes.overwrite(key, record)
 
     def all_upgraded(self) -> bool:
         """Whether all members read format 3 (`base.versions`)."""

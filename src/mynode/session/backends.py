@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from mynode.base.errors import OperationRefusedError, QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId
-from mynode.base.limits import MIB
+from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.notifications import Channel, Notification, notify
@@ -163,17 +163,18 @@ class Backend:
         elif started is not None:
             changed = started + timedelta(seconds=self.took_s)
         return BackendRow(
-            *(self.pid, standing.database, standing.user, standing.get("application_name")[:_QUERY_CHARS]),
-            *(
-                self.client_host,
-                _us(self.began),
-                _us(in_transaction_since),
-                _us(started),
-                _us(changed),
-                wait[0],
-                wait[1],
-                state,
-            ),
+            pid=self.pid,
+            datname=standing.database,
+            usename=standing.user,
+            application_name=standing.get("application_name")[:MAX_IDENTIFIER_BYTES],
+            client_addr=self.client_host,
+            backend_start=_us(self.began),
+            xact_start=_us(in_transaction_since),
+            query_start=_us(started),
+            state_change=_us(changed),
+            wait_event_type=wait[0],
+            wait_event=wait[1],
+            state=state,
             query=self._backends.statistics.counts_of(self.sql).text[:query_chars],
             held_bytes=0 if self._listener is None else self._listener.held_bytes,
         )
@@ -248,7 +249,7 @@ class Backend:
 
 
 def _us(moment: datetime | None) -> int | None:
-    return moment and max(0, round(moment.timestamp() * 1_000_000))
+    return None if moment is None else max(0, round(moment.timestamp() * 1_000_000))
 
 
 def _nothing() -> None:
