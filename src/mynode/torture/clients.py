@@ -188,7 +188,8 @@ class Clients:
 
     async def _listen(self, workload: Workload, random: Random) -> None:
         while not self._is_stopped:
-            database = self._database(None, max(self._timeouts_s), random, Level.READ_COMMITTED)
+            client = random.choice((self._client, None))
+            database = self._database(client, max(self._timeouts_s), random, Level.READ_COMMITTED)
             await self._run(next(self._processes), workload, database, "listen", random.randint(*_LISTEN_MS))
             await trio.sleep(random.uniform(0, _ROUND_S))
 

@@ -49,10 +49,12 @@ class Database(ABC):
 
     Attributes:
         level: the default level of its sessions.
+        notifications: the payloads that have arrived in `session`, up to the end of its last statement.
     """
 
     name: str
     level: Level
+    notifications: list[str]
 
     @abstractmethod
     async def execute(self, sql: str, *parameters: int | str) -> Rows:
@@ -94,6 +96,7 @@ class OwnDatabase(Database):
         self._client = client
         self._timeout_s = timeout_s
         self._session: Session | None = None
+        self.notifications = []
         self.level = level
         self.name = f"gRPC, {level.value}, {timeout_s:g} s"
 
@@ -117,10 +120,18 @@ class OwnDatabase(Database):
     @asynccontextmanager
     async def session(self) -> AsyncIterator[Execute]:
         """See `Database`."""
+
+        async def execute(sql: str, *parameters: int | str) -> Rows:
+            with self._translated():
+                rows = (await session.execute(sql, parameters)).rows
+                while arrived := session.take_notifications():
+                    self.notifications += [each.payload for each in arrived]
+            return rows
+
         async with aclosing(self):
             with self._translated():
                 session = await self._own_session()
-            yield self._execute_in(session)
+            yield execute
 
     async def aclose(self) -> None:
         """See `Database`."""

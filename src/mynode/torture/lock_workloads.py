@@ -19,7 +19,6 @@ from mynode.torture.databases import Call, Database, Execute, NotDone, Rows, Sur
 from mynode.torture.dependencies import check_snapshots
 from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Value
 from mynode.torture.lock_checkers import check_constraints, check_counter, check_listeners, check_mutex, check_queues
-from mynode.torture.postgres import PostgresDatabase
 from mynode.torture.workloads import Keys, Lists, OnCall, Plan, Workload, list_tables
 
 _MIXED: Final = (*(Level.READ_COMMITTED,) * 3, Level.REPEATABLE_READ, Level.SERIALIZABLE)
@@ -139,7 +138,6 @@ class Notifications(Counters):
     async def run(self, database: Database, function: str, asked: Value) -> Value:
         if function != "listen":
             return await super().run(database, function, asked)
-        assert isinstance(database, PostgresDatabase)
         assert isinstance(asked, int)
         query, heard, last = "SELECT n FROM bell", database.notifications, None
         async with database.session() as execute:

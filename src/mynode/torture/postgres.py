@@ -27,9 +27,6 @@ class PostgresDatabase(Database):
 
     It chooses at random whether it uses the simple or the extended protocol, whether it sends a transaction's
     statements all at once, and whether it sets `statement_timeout` and `lock_timeout` or just hangs up at its deadline.
-
-    Attributes:
-        notifications: the payloads that have arrived. The connection is read only while a statement runs.
     """
 
     def __init__(self, connect: Connect, timeout_s: float, random: Random, level: Level = Level.SERIALIZABLE) -> None:
@@ -39,7 +36,7 @@ class PostgresDatabase(Database):
         self._stream: trio.abc.Stream | None = None
         self._received = bytearray()
         self._is_idle = True
-        self.notifications: list[str] = []
+        self.notifications = []
         self.level = level
         self.name = f"PostgreSQL, {level.value}, {timeout_s:g} s"
 
