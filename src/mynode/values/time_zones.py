@@ -210,6 +210,11 @@ def _zone(name: str) -> tzinfo | None:
     return timezone(west if sign == "-" else -west) if west < timedelta(days=1) else None
 
 
+def zone_names() -> list[str]:
+    """The names of all zones in the database, in order. Its other files have lower-case names, or begin with `+`."""
+    return sorted(name for name in _names().values() if name[0].isupper() and name != "SECURITY")
+
+
 @cache
 def _names() -> dict[str, str]:
     """The names in the time zone database, by their lower-case forms.

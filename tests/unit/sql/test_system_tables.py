@@ -46,6 +46,7 @@ def test_rows_give_only_columns_that_there_are(database: SqlDatabase) -> None:
 def test_every_table_can_be_read(database: SqlDatabase) -> None:
     for name, table in system_tables().items():
         for row in database.rows(f"SELECT * FROM {name}"):
+            assert len(row) == len(table.columns), name
             pairs = zip(table.columns, row, strict=True)
             assert [column.name for column, value in pairs if column.not_null and value is None] == [], name
 

@@ -8,6 +8,7 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.relation.defaults import EVERY_DATABASE, SYSTEM, Scope
+from mynode.relation.names import relation_key
 from mynode.relation.roles import (
     EVERYBODY,
     EXECUTE,
@@ -22,7 +23,7 @@ from mynode.relation.roles import (
 )
 from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
-from mynode.sql.binding.privileges import Object
+from mynode.sql.binding.privileges import Object, access_of, current_role, is_member
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID, CatalogObjects
 from mynode.sql.syntax.keywords import quoted
@@ -135,6 +136,50 @@ def _table_privileges(objects: CatalogObjects) -> Iterator[Row]:
                 )
 
 
+def _column_privileges(objects: CatalogObjects) -> Iterator[Row]:
+    """Columns have the privileges of their tables."""
+    catalog = objects.catalog
+    for *on, privilege, may_pass_on, _ in _table_privileges(objects):
+        key = relation_key(str(on[-2]), str(on[-1]))
+        if privilege in ("SELECT", "INSERT", "UPDATE", "REFERENCES"):
+            columns = catalog.tables[key].columns if key in catalog.tables else catalog.views[key].columns
+            yield from ((*on, column.name, privilege, may_pass_on) for column in columns)
+
+
+def _usage_privileges(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for _, sequence in sorted(catalog.sequences.items()):
+        on = access_of(sequence, catalog)
+        for grant in (Grant(on.owner, "U*"), *on.grants):
+            if "U" in grant.privileges:
+                yield (
+                    *(
+                        objects.role_name(on.owner),
+                        "PUBLIC" if grant.role == EVERYBODY else objects.role_name(grant.role),
+                    ),
+                    *(catalog.database_name, sequence.schema, sequence.name, "SEQUENCE", "USAGE"),
+                    "YES" if "U*" in grant.privileges else "NO",
+                )
+
+
+def _enabled_roles(objects: CatalogObjects) -> list[Role]:
+    """The roles whose privileges the current role has."""
+    current = current_role(objects.catalog)
+    return [role for role in _roles(objects) if is_member(objects.catalog, current, role)]
+
+
+def _applicable_roles(objects: CatalogObjects) -> Iterator[Row]:
+    for role in _enabled_roles(objects):
+        yield from ((role.name, objects.role_name(of.role), "YES" if of.is_admin else "NO") for of in role.member_of)
+
+
+_COLUMN_GRANTS: Final = Filling(
+    "grantor grantee table_catalog table_schema table_name column_name privilege_type is_grantable", _column_privileges
+)
+_USAGE_GRANTS: Final = Filling(
+    "grantor grantee object_catalog object_schema object_name object_type privilege_type is_grantable",
+    _usage_privileges,
+)
 _ROLE: Final = "rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolreplication rolconnlimit rolbypassrls"
 _GRANTS: Final = Filling(
     "grantor grantee table_catalog table_schema table_name privilege_type is_grantable with_hierarchy",
@@ -146,8 +191,9 @@ ACCESS_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_authid": Filling(
         f"rolname {_ROLE} rolvaliduntil oid", lambda objects: (row[:-1] for row in _role_rows(objects))
     ),
-    "pg_catalog.pg_user": Filling(
-        "usename usesysid usecreatedb usesuper userepl usebypassrls passwd useconfig", _users
+    **dict.fromkeys(
+        ("pg_catalog.pg_user", "pg_catalog.pg_shadow"),
+        Filling("usename usesysid usecreatedb usesuper userepl usebypassrls passwd useconfig", _users),
     ),
     "pg_catalog.pg_db_role_setting": Filling("setdatabase setrole setconfig", _stored_defaults),
     "pg_catalog.pg_file_settings": Filling("seqno name setting applied", _system_defaults),
@@ -156,5 +202,17 @@ ACCESS_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_default_acl": Filling("oid defaclrole defaclnamespace defaclobjtype defaclacl", _defaults),
     "information_schema.table_privileges": _GRANTS,
     "information_schema.role_table_grants": _GRANTS,
+    "information_schema.column_privileges": _COLUMN_GRANTS,
+    "information_schema.role_column_grants": _COLUMN_GRANTS,
+    "information_schema.usage_privileges": _USAGE_GRANTS,
+    "information_schema.role_usage_grants": _USAGE_GRANTS,
+    "information_schema.enabled_roles": Filling(
+        "role_name", lambda objects: ((role.name,) for role in _enabled_roles(objects))
+    ),
+    "information_schema.applicable_roles": Filling("grantee role_name is_grantable", _applicable_roles),
+    "information_schema.administrable_role_authorizations": Filling(
+        "grantee role_name is_grantable",
+        lambda objects: (row for row in _applicable_roles(objects) if row[-1] == "YES"),
+    ),
 }
 """None of these tables shows passwords."""

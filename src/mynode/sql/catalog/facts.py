@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import Final
+from typing import Any, Final
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedColumnError, UndefinedTableError
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import (
+    FeatureNotSupportedError,
+    InsufficientPrivilegeError,
+    UndefinedColumnError,
+    UndefinedTableError,
+)
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
-from mynode.relation.names import SearchPath, search_path
+from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.sql.binding.late import routines
+from mynode.sql.binding.privileges import database_named
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -19,20 +27,33 @@ from mynode.sql.catalog.definitions import (
     index_definition,
     stored_text,
 )
-from mynode.sql.catalog.objects import CatalogObjects, Relation
-from mynode.sql.catalog.system_tables import system_tables
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
+from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.tables import system_rows_with
-from mynode.sql.catalog.types import format_type
+from mynode.sql.catalog.types import PSEUDO_TYPES, format_type
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
-from mynode.values.types import REGCLASS, REGNAMESPACE, REGPROC, REGPROCEDURE, REGROLE, REGTYPE, SqlType
+from mynode.values.types import REGCLASS, REGNAMESPACE, REGPROC, REGPROCEDURE, REGROLE, REGTYPE, Row, SqlType
 
 _SAMPLED: Final = 32
+_PAGE_BYTES: Final = 8_192
 _LONGEST_NAME: Final = 1_000
 """In characters, with the quotes and the name of the schema."""
 _FUNCTIONS: Final = ("pg_catalog.pg_proc", 1)
+_TYPES: Final = ("pg_catalog.pg_type", 1)
+_IDENTIFIED: Final = {
+    "pg_class": ("relation", "rel"),
+    "pg_type": ("type", "typ"),
+    "pg_proc": ("function", "pro"),
+    "pg_constraint": ("table constraint", "con"),
+    "pg_namespace": ("schema", "nsp"),
+    "pg_database": ("database", "dat"),
+    "pg_authid": ("role", "rol"),
+}
+"""For `pg_identify_object`: what a catalog contains, and how the names of its columns begin."""
+_RELATION_KINDS: Final = {"r": "table", "v": "view", "i": "index", "S": "sequence", "c": "composite type"}
 _NAMED: Final = {REGNAMESPACE: ("pg_catalog.pg_namespace", 1), REGROLE: ("pg_catalog.pg_authid", 1)}
 """The system tables for objects that are not relations, and the ordinal of their names."""
 
@@ -57,12 +78,67 @@ class CatalogFacts:
         if kind is REGCLASS:
             relation = self._objects.relation(schema, name)
             return None if relation is None else relation.oid
-        if kind is REGTYPE:
-            oids = {each.name: type_.oid for each, type_ in user_types(self._objects.catalog) if type_.name == name}
-            return next(filter(None, map(oids.get, search_path() if schema is None else (schema,))), None)
-        table, ordinal = _NAMED.get(kind, _FUNCTIONS)
-        found = system_rows_with(table, ordinal, name, self._objects)
-        return int(str(found[0][0])) if found else None
+        if kind in _NAMED:
+            found = system_rows_with(*_NAMED[kind], name, self._objects)
+            return int(str(found[0][0])) if found else None
+        return next(iter(self._in_schemas(_TYPES if kind is REGTYPE else _FUNCTIONS, schema, name)), None)
+
+    def function_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
+        candidates = self._in_schemas(_FUNCTIONS, schema, name)
+        return next((oid for oid in candidates if tuple(self._row(_FUNCTIONS[0], oid)["proargtypes"]) == types), None)
+
+    def database_name(self) -> str:
+        return self._objects.catalog.database_name
+
+    def _in_schemas(self, table: tuple[str, int], schema: str | None, name: str) -> list[int]:
+        """The oids of the types or functions with this name in the schema, or in the order of the search path."""
+        path = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
+        rows = system_rows_with(*table, name, self._objects)
+        return [int(str(row[0])) for each in path for row in rows if row[2] == self._objects.schemas.get(each)]
+
+    def _row(self, table: str, oid: int) -> dict[str, Any]:
+        """The row of a system table with this oid, by the names of its columns; empty if there is none."""
+        found = system_rows_with(table, 0, oid, self._objects)
+        names = (column.name for column in system_tables()[table].columns)
+        return dict(zip(names, found[0], strict=True)) if found else {}
+
+    def is_visible_type(self, oid: int) -> bool | None:
+        row = self._row(_TYPES[0], oid)
+        return self.find(REGTYPE, None, row["typname"]) == oid if row else None
+
+    def temporary_schemas(self) -> tuple[int, list[int]]:
+        oids = {name: oid for name, oid in self._objects.schemas.items() if is_temporary(name)}
+        own = next((oids.pop(name) for name in search_path() if name in oids), 0)
+        return own, list(oids.values())
+
+    def identify(self, catalog: int, oid: int, part: int) -> Row:
+        table = self._objects.relations.get(catalog)
+        if table is None or table.name not in _IDENTIFIED:
+            raise FeatureNotSupportedError(f"objects of the catalog {catalog} cannot be identified")
+        kind, prefix = _IDENTIFIED[table.name]
+        row = self._row(f"{PG_CATALOG}.{table.name}", oid)
+        if not row:
+            return kind, None, None, None
+        name: str | None = quoted(row[f"{prefix}name"])
+        schema = self.name_of(REGNAMESPACE, row.get(f"{prefix}namespace", 0))
+        identity = f"{schema}.{name}" if schema else name
+        if kind == "relation":
+            kind = _RELATION_KINDS[row["relkind"]]
+            columns = system_rows_with("pg_catalog.pg_attribute", 0, oid, self._objects)
+            if 0 < part <= len(columns):
+                kind, identity = f"{kind} column", f"{identity}.{quoted(str(columns[part - 1][1]))}"
+        elif kind == "type" and schema == PG_CATALOG:
+            identity = format_type(oid, None)
+        elif kind == "function":
+            name, identity = None, f"{identity}({self._parameter_types(row, ',')})"
+        elif kind == "table constraint":
+            owner = ("pg_class", row["conrelid"]) if row["conrelid"] else ("pg_type", row["contypid"])
+            on = self.identify(self.relation_oid(f"{PG_CATALOG}.{owner[0]}") or 0, owner[1], 0)[-1]
+            kind, name, identity = kind if row["conrelid"] else "domain constraint", None, f"{name} on {on!s}"
+        return kind, schema, name, identity
+
+    def _parameter_types(self, function: dict[str, Any], separator: str) -> str:
+        return separator.join(self.format_type(type_, None) for type_ in function["proargtypes"])
 
     def name_of(self, kind: SqlType, oid: int) -> str | None:
         """The name of an object, as SQL writes it. The inverse of `find`."""
@@ -79,7 +155,9 @@ class CatalogFacts:
                 if oid == type_.oid or (oid == type_.type.array_oid and not type_.is_domain):
                     prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
                     return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
-            return None
+            return format_type(oid, None) if oid in PSEUDO_TYPES else None
+        if kind is REGPROCEDURE and (row := self._row(_FUNCTIONS[0], oid)):
+            return f"{quoted(row['proname'])}({self._parameter_types(row, ',')})"
         table, ordinal = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, 0, oid, self._objects)
         return quoted(str(found[0][ordinal])) if found else None
@@ -126,17 +204,11 @@ class CatalogFacts:
         return view_definition(relation.of, self._objects.catalog, pretty=pretty)
 
     def function(self, oid: int) -> tuple[str, str] | None:
-        found = system_rows_with("pg_catalog.pg_proc", 0, oid, self._objects)
-        if not found:
+        row = self._row(_FUNCTIONS[0], oid)
+        if not row:
             return None
-        ordinals = {
-            column.name: ordinal for ordinal, column in enumerate(system_tables()["pg_catalog.pg_proc"].columns)
-        }
-        types, result, returns_set = (found[0][ordinals[name]] for name in ("proargtypes", "prorettype", "proretset"))
-        arguments = ", ".join(
-            format_type(int(str(type_)), None) for type_ in (types if isinstance(types, tuple) else ())
-        )
-        return arguments, ("SETOF " if returns_set else "") + format_type(int(str(result)), None)
+        result = self.format_type(row["prorettype"], None)
+        return self._parameter_types(row, ", "), f"SETOF {result}" if row["proretset"] else result
 
     def sequence_of(self, table: str, column: str) -> str | None:
         relation = self._relation(table)
@@ -184,7 +256,7 @@ class CatalogFacts:
         if len(name) > _LONGEST_NAME:
             return None
         parts = [token.value for token in tokenize(name) if token.symbol == IDENTIFIER or token.symbol.isupper()]
-        return self._objects.relation(parts[0] if len(parts) > 1 else None, parts[-1]) if parts else None
+        return self._objects.relation(parts[-2] if len(parts) > 1 else None, parts[-1]) if parts else None
 
     def comment(self, oid: int, catalog: str | None, part: int) -> str | None:
         owner = None if catalog is None else self._objects.relation(None, catalog)
@@ -204,9 +276,37 @@ class CatalogFacts:
             return 0
         if isinstance(relation.index, Index):
             return self._size(index_prefix(table.id, relation.index.id))
-        prefixes = [row_prefix(table.id)]
-        if with_indexes:
-            prefixes += [index_prefix(table.id, index.id) for index in table.indexes]
+        return self._total_size(table) if with_indexes else self._size(row_prefix(table.id))
+
+    def database_size_bytes(self, named: int | str) -> int | None:
+        databases = self._objects.catalog.databases
+        if isinstance(named, str):
+            found: int | None = database_named(self._objects.catalog, named[:_LONGEST_NAME]).id
+        else:
+            found = next((each.id for each in databases.values() if FIRST_DATABASE_OID + each.id == named), None)
+        if found is None:
+            return None
+        if not self.has_privilege("database", None, named, "CONNECT"):
+            raise InsufficientPrivilegeError(f"permission denied for database {named}")
+        is_own = found == self._objects.catalog.database
+        catalog = self._objects.catalog if is_own else Catalog.load(self._transaction.view, found)
+        return _PAGE_BYTES + sum(map(self._total_size, with_pauses(catalog.tables.values())))
+
+    def row_count(self, oid: int) -> int | None:
+        """The approximate number of rows in a table, or in the table of an index."""
+        relation = self._objects.relations.get(oid)
+        if relation is None or not isinstance(relation.of, Table):
+            return None
+        prefix, view = row_prefix(relation.of.id), self._transaction.view
+        sampled = sum(1 for _ in islice(view.scan(prefix, prefix + ABOVE), _SAMPLED))
+        return sampled if sampled < _SAMPLED else max(sampled, int(view.tree.estimated_count(prefix, prefix + ABOVE)))
+
+    def pages(self, oid: int) -> int:
+        """The size of a relation in PostgreSQL's pages."""
+        return -(-(self.size_bytes(oid, with_indexes=False) or 0) // _PAGE_BYTES)
+
+    def _total_size(self, table: Table) -> int:
+        prefixes = [row_prefix(table.id), *(index_prefix(table.id, index.id) for index in table.indexes)]
         return sum(map(self._size, prefixes))
 
     def _size(self, prefix: bytes) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from itertools import permutations
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
@@ -10,18 +11,22 @@ from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.system_tables import PG_CATALOG
-from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, pseudo_type_rows, type_facts, type_rows
+from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, conversion_functions, pseudo_type_rows, type_rows
 from mynode.sql.catalog.user_types import label_rows, user_type_rows
 from mynode.sql.functions.catalog import OWNER
+from mynode.sql.functions.conversions import is_same_value
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.registry import AGGREGATES, FUNCTIONS
 from mynode.values.arrays import Vector
-from mynode.values.types import ANY, ARRAYS, ObjectId, Row, SqlType
+from mynode.values.casts import CastLevel, find_cast
+from mynode.values.types import ANY, ARRAYS, REGISTERED, STORED_TYPES, TEXTS, ObjectId, Row, SqlType
 
 HEAP: Final = 2
 BTREE: Final = 403
 _CATALOG: Final = SYSTEM_SCHEMAS[PG_CATALOG]
 _UTF8: Final = 6
+_FIRST_CAST: Final = 14_000
+_FIRST_OPERATOR: Final = 15_500
 
 _OPERATOR_CLASSES: Final = (
     *((1978, "int4_ops", 1976, 23, True), (1979, "int2_ops", 1976, 21, True), (1981, "oid_ops", 1989, 26, True)),
@@ -72,9 +77,8 @@ def _types(objects: CatalogObjects) -> Iterator[Row]:
 
 def _functions(_: CatalogObjects) -> Iterator[Row]:
     """The functions that read and write values of types, and those that SQL can call."""
-    named = {pair for facts in type_facts().values() for pair in facts.functions}
-    for name, oid in sorted(named, key=lambda pair: pair[1]):
-        yield oid, name, "f", True, False, "i", 1, 0, Vector(), name
+    for oid, (name, parameters, result) in sorted(conversion_functions().items()):
+        yield oid, name, "f", True, False, "i", len(parameters), result, Vector(parameters), name
     called = {
         (function.name, *map(str, function.parameters)): function for function in FUNCTIONS if not function.is_operator
     }
@@ -95,6 +99,31 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
 
 def _parameters(aggregate: Aggregate) -> tuple[SqlType, ...]:
     return (aggregate.parameter or ANY, *(() if aggregate.second is None else (aggregate.second,)))
+
+
+def _aggregates(objects: CatalogObjects) -> Iterator[Row]:
+    return ((ObjectId(int(str(oid)), str(name)), "n") for oid, name, kind, *_ in _functions(objects) if kind == "a")
+
+
+def _operators(_: CatalogObjects) -> Iterator[Row]:
+    """Their oids are below those of users' objects, or pg_dump would write them. The same holds for casts."""
+    symbols = {
+        (function.name, tuple(type_.oid for type_ in function.parameters)): function.result.oid
+        for function in FUNCTIONS
+        if function.is_operator and len(function.parameters) <= 2 and not function.name[0].isalpha()
+    }
+    for oid, ((name, types), result) in enumerate(sorted(symbols.items()), _FIRST_OPERATOR):
+        yield oid, name, _CATALOG, OWNER, "b" if len(types) == 2 else "l", *(0, *types)[-2:], result
+
+
+def _casts(_: CatalogObjects) -> Iterator[Row]:
+    """As in PostgreSQL, the casts that only read or write a value's text are not listed."""
+    types = (*STORED_TYPES, *REGISTERED)
+    for oid, (source, target) in enumerate(permutations(types, 2), _FIRST_CAST):
+        pause_if_due()
+        cast = find_cast(source, target, CastLevel.EXPLICIT)
+        if cast is not None and (source in TEXTS) == (target in TEXTS):
+            yield oid, source.oid, target.oid, cast.level.name[0].lower(), "b" if is_same_value(cast) else "f"
 
 
 def _databases(objects: CatalogObjects) -> Iterator[Row]:
@@ -125,6 +154,11 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "proowner prolang procost proparallel",
         lambda objects: ((*row, _CATALOG, OWNER, 12, 1.0, "s") for row in _functions(objects)),
     ),
+    "pg_catalog.pg_aggregate": Filling("aggfnoid aggkind", _aggregates),
+    "pg_catalog.pg_operator": Filling(
+        "oid oprname oprnamespace oprowner oprkind oprleft oprright oprresult", _operators
+    ),
+    "pg_catalog.pg_cast": Filling("oid castsource casttarget castcontext castmethod", _casts),
     "pg_catalog.pg_am": Filling(
         "oid amname amhandler amtype",
         always(

@@ -9,14 +9,30 @@ from mynode.base.frozen import Frozen
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
-from mynode.relation.schema import ForeignKey, Identity, Table
-from mynode.sql.catalog.definitions import columns_in, default_of, stored_text
+from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType
+from mynode.sql.catalog.definitions import check_condition_text, columns_in, default_of, stored_text, with_type
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
 from mynode.sql.catalog.system_tables import PG_CATALOG
-from mynode.sql.catalog.types import facts_of
-from mynode.sql.catalog.view_definition import view_definition
-from mynode.values.types import DATE, FLOAT, INTEGERS, NUMERIC, REAL, TEXTS, Category, Row, SqlType, Value
+from mynode.sql.catalog.types import COLLATIONS, facts_of
+from mynode.sql.catalog.user_types import user_types
+from mynode.sql.catalog.view_definition import bound_view, view_definition
+from mynode.values.types import (
+    BPCHAR,
+    DATE,
+    FLOAT,
+    INTEGERS,
+    INTERVAL,
+    NUMERIC,
+    REAL,
+    TEXT,
+    TEXTS,
+    VARCHAR,
+    Category,
+    Row,
+    SqlType,
+    Value,
+)
 
 
 def _of(catalog: Catalog, key: RelationKey) -> Row:
@@ -44,7 +60,7 @@ def _schemata(catalog: Catalog) -> Iterator[Row]:
 def _table_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted({*catalog.tables, *catalog.views}):
         kind = "LOCAL TEMPORARY" if is_temporary(schema_of(name)) else "BASE TABLE"
-        yield (*_of(catalog, name), *(("VIEW", "NO") if name in catalog.views else (kind, "YES")))
+        yield (*_of(catalog, name), *(("VIEW", "NO") if name in catalog.views else (kind, "YES")), "NO")
 
 
 def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
@@ -55,43 +71,112 @@ def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _view_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted(catalog.views):
-        yield (*_of(catalog, name), view_definition(catalog.views[name], catalog), "NONE", "NO")
+        yield (*_of(catalog, name), view_definition(catalog.views[name], catalog), "NONE", *["NO"] * 5)
+
+
+def _columns(catalog: Catalog) -> Iterator[tuple[RelationKey, int, Column]]:
+    """The columns of all tables and views, each with its number."""
+    for key in sorted({*catalog.tables, *catalog.views}):
+        if key in catalog.views:
+            columns = tuple(Column(shown.name, shown.type, False, 0) for shown in catalog.views[key].columns)
+        else:
+            columns = catalog.tables[key].columns
+        yield from ((key, number, column) for number, column in enumerate(columns, 1))
 
 
 def _column_rows(catalog: Catalog) -> Iterator[Row]:
-    for name in sorted({*catalog.tables, *catalog.views}):
-        view = catalog.views.get(name)
-        if view is not None:
-            for ordinal, shown in enumerate(view.columns, 1):
-                described = (shown.name, ordinal, None, "YES", *_type_columns(catalog, shown.type))
-                yield (*_of(catalog, name), *described, "NO", None, "NEVER", None, "NO", str(ordinal), "NO", None)
-            continue
-        for ordinal, column in enumerate(catalog.tables[name].columns, 1):
-            identity, value = _IDENTITY.get(column.identity), default_of(column)
-            value = value and stored_text(value, catalog.tables[name])
-            default, generation = (value, None) if column.generated is None else (None, value)
-            yield (
-                *(
-                    *_of(catalog, name),
-                    column.name,
-                    ordinal,
-                    default,
-                    _yes(not column.not_null),
-                ),
-                *(
-                    *_type_columns(catalog, column.type),
-                    _yes(identity is not None),
-                    identity,
-                    "NEVER" if generation is None else "ALWAYS",
-                    generation,
-                    "YES" if generation is None else "NO",
-                    str(ordinal),
-                    "NO",
-                    column.domain.name if column.domain else None,
-                ),
-            )
+    for key, number, column in _columns(catalog):
+        table, value = catalog.tables.get(key), default_of(column)
+        value = value and stored_text(value, table)
+        default, generation = (value, None) if column.generated is None else (None, value)
+        yield (
+            *(*_of(catalog, key), column.name, number, default, _yes(not column.not_null)),
+            *(*_type_columns(catalog, column.type), *_identity_columns(column)),
+            *("NEVER" if generation is None else "ALWAYS", generation, _yes(table is not None), str(number), "NO"),
+            *(_NOTHING if column.domain is None else _of_type(catalog, column.domain.oid, column.domain.name)),
+            *(_NOTHING if column.collation is None else (catalog.database_name, PG_CATALOG, column.collation)),
+        )
 
 
+def _identity_columns(column: Column) -> Row:
+    kind, sequence = _IDENTITY.get(column.identity), column.sequence
+    if kind is None or sequence is None:
+        return "NO", None, None, None, None, None, "NO"
+    numbers = sequence.start, sequence.increment, sequence.maximum, sequence.minimum
+    return "YES", kind, *map(str, numbers), _yes(sequence.cycles)
+
+
+def _of_type(catalog: Catalog, oid: int, name: str) -> Row:
+    """Like `_of`, for a type."""
+    schemas = objects_of(catalog).kept(
+        "schemas of types",
+        lambda: {
+            oid: schema.name
+            for schema, own in user_types(catalog)
+            for oid in ((own.oid,) if own.is_domain else (own.oid, own.type.array_oid))
+        },
+    )
+    return catalog.database_name, schemas.get(oid, PG_CATALOG), name
+
+
+def _column_type_rows(catalog: Catalog) -> Iterator[Row]:
+    for key, _, column in _columns(catalog):
+        yield *_type_columns(catalog, column.type)[-3:], *_of(catalog, key), column.name
+
+
+def _column_domain_rows(catalog: Catalog) -> Iterator[Row]:
+    for key, _, column in _columns(catalog):
+        if column.domain is not None:
+            yield *_of_type(catalog, column.domain.oid, column.domain.name), *_of(catalog, key), column.name
+
+
+def _element_rows(catalog: Catalog) -> Iterator[Row]:
+    for key, number, column in _columns(catalog):
+        if (element := column.type.element) is not None:
+            yield *_of(catalog, key), "TABLE", str(number), *_type_columns(catalog, element.base), f"a{number}"
+
+
+def _generation_rows(catalog: Catalog) -> Iterator[Row]:
+    for key, _, column in _columns(catalog):
+        for ordinal in () if column.generated is None else columns_in(column.generated, catalog.tables[key]):
+            yield *_of(catalog, key), catalog.tables[key].columns[ordinal].name, column.name
+
+
+def _view_column_rows(catalog: Catalog) -> Iterator[Row]:
+    for name, view in sorted(catalog.views.items()):
+        used = bound_view(view, catalog).columns
+        for key in sorted({use.table for use in view.uses} & catalog.tables.keys()):
+            columns = [column for column in catalog.tables[key].columns if (key, column.slot) in used]
+            yield from ((*_of(catalog, name), *_of(catalog, key), column.name) for column in columns)
+
+
+def _domains(catalog: Catalog) -> Iterator[tuple[Row, UserType]]:
+    return (
+        ((catalog.database_name, schema.name, own.name), own) for schema, own in user_types(catalog) if own.is_domain
+    )
+
+
+def _domain_rows(catalog: Catalog) -> Iterator[Row]:
+    for names, domain in _domains(catalog):
+        default = domain.default and stored_text(with_type(domain.default, domain.type), None)
+        yield *names, *_type_columns(catalog, domain.type), default, "1"
+
+
+def _domain_type_rows(catalog: Catalog) -> Iterator[Row]:
+    return ((*names, *_type_columns(catalog, domain.type)[-3:]) for names, domain in _domains(catalog))
+
+
+def _domain_constraint_rows(catalog: Catalog) -> Iterator[Row]:
+    for names, domain in _domains(catalog):
+        yield from ((*names[:2], check.name, *names, "NO", "NO") for check in domain.checks)
+
+
+def _collation_rows(*more: Value) -> Callable[[Catalog], Iterator[Row]]:
+    return lambda catalog: ((catalog.database_name, PG_CATALOG, name, *more) for name in ("default", *COLLATIONS))
+
+
+_NOTHING: Final = (None, None, None)
+_MOST_BYTES: Final = 2**30
 _IDENTITY: Final[Mapping[Identity | None, str]] = {Identity.ALWAYS: "ALWAYS", Identity.BY_DEFAULT: "BY DEFAULT"}
 _PRECISIONS: Final[Mapping[SqlType, Row]] = {
     **{type_: (8 * type_.length, 2, 0) for type_ in INTEGERS},
@@ -104,8 +189,8 @@ _MICROSECONDS: Final = 6
 
 
 def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
-    """The type's name, the length of a text, the precision, radix and scale of a number, the digits of a time, and the
-    type's short name.
+    """The type's name, the length of a text in characters and bytes, the precision, radix and scale of a number, the
+    digits of a time, the fields of an interval, and the type's names in `pg_type`.
     """
     kind, arguments = _type_parts(type_)
     length = arguments[0] if arguments and type_.base in TEXTS else None
@@ -115,7 +200,10 @@ def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
     digits = None
     if type_.base.category in (Category.TIME, Category.INTERVAL):
         digits = 0 if type_.base is DATE else min((_MICROSECONDS, *arguments[-1:]))
-    return (kind, length, *number, digits, catalog.database_name, PG_CATALOG, facts_of(type_).name)
+    most_bytes = None if type_.base not in (TEXT, VARCHAR, BPCHAR) else 4 * length if length else _MOST_BYTES
+    fields = type_.name.partition(" ")[2].upper() if type_.base is INTERVAL else None
+    names = _of_type(catalog, type_.oid, facts_of(type_).name)
+    return kind, length, most_bytes, *number, digits, fields or None, *names
 
 
 def _type_parts(type_: SqlType) -> tuple[str, tuple[int, ...]]:
@@ -155,8 +243,11 @@ class _Constraint(Frozen):
 
 
 def _sequence_rows(catalog: Catalog) -> Iterator[Row]:
-    for key in sorted(catalog.sequences):
-        sequence = catalog.sequences[key]
+    """The sequences, but not those of identity columns, which tools would try to drop."""
+    identities = {(key, column.slot) for key, _, column in _columns(catalog) if column.identity in _IDENTITY}
+    for key, sequence in sorted(catalog.sequences.items()):
+        if sequence.belongs_to in identities:
+            continue
         numbers = (str(sequence.start), str(sequence.minimum), str(sequence.maximum), str(sequence.increment))
         yield (*_of(catalog, key), str(sequence.type), 8 * sequence.type.length, 2, 0, *numbers, _yes(sequence.cycles))
 
@@ -187,7 +278,20 @@ def _table_constraint_rows(catalog: Catalog) -> Iterator[Row]:
     for constraint in _constraints(catalog):
         of = constraint.table.index(constraint.name) if constraint.kind == "UNIQUE" else constraint.foreign_key
         modes = ("NO", "NO") if of is None else (_yes(of.deferrable), _yes(of.deferred))
-        yield (*_of(catalog, constraint.key), *_of(catalog, constraint.table.key), constraint.kind, *modes, "YES")
+        yield (
+            *_of(catalog, constraint.key),
+            *_of(catalog, constraint.table.key),
+            constraint.kind,
+            *modes,
+            "YES",
+            "YES" if constraint.kind == "UNIQUE" else None,
+        )
+
+
+def _constraint_table_rows(catalog: Catalog) -> Iterator[Row]:
+    for constraint in _constraints(catalog):
+        if constraint.condition is None:
+            yield *_of(catalog, constraint.used[0]), *_of(catalog, constraint.key)
 
 
 def _key_column_rows(catalog: Catalog) -> Iterator[Row]:
@@ -233,31 +337,63 @@ def _check_rows(catalog: Catalog) -> Iterator[Row]:
     for constraint in _constraints(catalog):
         if constraint.condition is not None:
             yield (*_of(catalog, constraint.key), f"({stored_text(constraint.condition, constraint.table)})")
+    for names, domain in _domains(catalog):
+        for check in domain.checks:
+            yield *names[:2], check.name, f"({check_condition_text(check, domain, pretty=False)})"
 
 
 # --- the list of tables ----------------------------------------------------------------------------------------------
 
 _TABLE: Final = "table_catalog table_schema table_name"
 _CONSTRAINT: Final = "constraint_catalog constraint_schema constraint_name"
-_FILLED: Final = {
+_DOMAIN: Final = "domain_catalog domain_schema domain_name"
+_COLLATION: Final = "collation_catalog collation_schema collation_name"
+_UDT: Final = "udt_catalog udt_schema udt_name"
+_TYPE: Final = (
+    "data_type character_maximum_length character_octet_length numeric_precision numeric_precision_radix "
+    f"numeric_scale datetime_precision interval_type {_UDT}"
+)
+_FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
     "schemata": ("catalog_name schema_name schema_owner", _schemata),
-    "tables": (f"{_TABLE} table_type is_insertable_into", _table_rows),
-    "views": (f"{_TABLE} view_definition check_option is_updatable", _view_rows),
+    "tables": (f"{_TABLE} table_type is_insertable_into is_typed", _table_rows),
+    "views": (
+        f"{_TABLE} view_definition check_option is_updatable is_insertable_into is_trigger_updatable "
+        "is_trigger_deletable is_trigger_insertable_into",
+        _view_rows,
+    ),
     "view_table_usage": (f"view_catalog view_schema view_name {_TABLE}", _view_use_rows),
     "columns": (
-        f"{_TABLE} column_name ordinal_position column_default is_nullable data_type character_maximum_length "
-        "numeric_precision numeric_precision_radix numeric_scale datetime_precision udt_catalog udt_schema udt_name "
-        "is_identity identity_generation is_generated generation_expression is_updatable dtd_identifier "
-        "is_self_referencing domain_name",
+        f"{_TABLE} column_name ordinal_position column_default is_nullable {_TYPE} is_identity identity_generation "
+        "identity_start identity_increment identity_maximum identity_minimum identity_cycle is_generated "
+        f"generation_expression is_updatable dtd_identifier is_self_referencing {_DOMAIN} {_COLLATION}",
         _column_rows,
     ),
+    "column_udt_usage": (f"{_UDT} {_TABLE} column_name", _column_type_rows),
+    "column_domain_usage": (f"{_DOMAIN} {_TABLE} column_name", _column_domain_rows),
+    "column_column_usage": (f"{_TABLE} column_name dependent_column", _generation_rows),
+    "view_column_usage": (f"view_catalog view_schema view_name {_TABLE} column_name", _view_column_rows),
+    "element_types": (
+        f"object_catalog object_schema object_name object_type collection_type_identifier {_TYPE} dtd_identifier",
+        _element_rows,
+    ),
+    "domains": (f"{_DOMAIN} {_TYPE} domain_default dtd_identifier", _domain_rows),
+    "domain_udt_usage": (f"{_DOMAIN} {_UDT}", _domain_type_rows),
+    "domain_constraints": (f"{_CONSTRAINT} {_DOMAIN} is_deferrable initially_deferred", _domain_constraint_rows),
+    "constraint_table_usage": (f"{_TABLE} {_CONSTRAINT}", _constraint_table_rows),
+    "collations": (f"{_COLLATION} pad_attribute", _collation_rows("NO PAD")),
+    "collation_character_set_applicability": (f"{_COLLATION} character_set_name", _collation_rows("UTF8")),
+    "character_sets": (
+        "character_set_name character_repertoire form_of_use default_collate_catalog",
+        lambda catalog: iter([("UTF8", "UCS", "UTF8", catalog.database_name)]),
+    ),
+    "information_schema_catalog_name": ("catalog_name", lambda catalog: iter([(catalog.database_name,)])),
     "sequences": (
         "sequence_catalog sequence_schema sequence_name data_type numeric_precision numeric_precision_radix "
         "numeric_scale start_value minimum_value maximum_value increment cycle_option",
         _sequence_rows,
     ),
     "table_constraints": (
-        f"{_CONSTRAINT} {_TABLE} constraint_type is_deferrable initially_deferred enforced",
+        f"{_CONSTRAINT} {_TABLE} constraint_type is_deferrable initially_deferred enforced nulls_distinct",
         _table_constraint_rows,
     ),
     "key_column_usage": (

@@ -8,14 +8,17 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from datetime import datetime, timedelta
 from difflib import get_close_matches
 from functools import cache
 from operator import itemgetter
 from typing import Final
+from zoneinfo import ZoneInfo
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
+from mynode.relation.roles import identity
 from mynode.sql import plan
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
@@ -27,21 +30,35 @@ from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.information_schema import INFORMATION_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import RELATION_TABLES
+from mynode.sql.catalog.statistics_tables import STATISTICS_TABLES
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.user_types import user_types
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
+from mynode.values.intervals import Interval
+from mynode.values.time_zones import zone_names
 from mynode.values.types import Row, Value
 
 STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
-LIVE_TABLES: Final = frozenset((SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity"))
+_ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
+LIVE_TABLES: Final = frozenset((_ZONES_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity"))
 """The tables whose rows come from the running node, not from the catalog."""
-FILLINGS: Final = {**INFORMATION_TABLES, **FIXED_TABLES, **RELATION_TABLES, **DEPENDENCY_TABLES, **ACCESS_TABLES}
+FILLINGS: Final = {
+    **INFORMATION_TABLES,
+    **FIXED_TABLES,
+    **RELATION_TABLES,
+    **DEPENDENCY_TABLES,
+    **ACCESS_TABLES,
+    **STATISTICS_TABLES,
+}
+_OF_CURRENT_ROLE: Final = frozenset(
+    f"information_schema.{name}" for name in ("enabled_roles", "applicable_roles", "administrable_role_authorizations")
+)
 _WITH_DEFINITIONS: Final = frozenset(
     (
         *("information_schema.check_constraints", "information_schema.columns", "information_schema.views"),
-        *("pg_catalog.pg_indexes", "pg_catalog.pg_views"),
+        *("information_schema.domains", "pg_catalog.pg_indexes", "pg_catalog.pg_views"),
     )
 )
 
@@ -72,6 +89,8 @@ def _settings(name: str, objects: CatalogObjects) -> Hashable:
     """The session's settings, if the table has printed definitions, which depend on them."""
     if name == "pg_catalog.pg_type":
         return session_context() if any(type_.default for _, type_ in user_types(objects.catalog)) else None
+    if name in _OF_CURRENT_ROLE:
+        return identity().role
     return session_context() if name in _WITH_DEFINITIONS else None
 
 
@@ -99,8 +118,10 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
     return objects.kept((name, ordinal), by_value, _settings(name, objects)).get(value, ())
 
 
-def live_rows(name: str, settings: SessionSettings | None) -> list[Row]:
-    """The rows of `SETTINGS_TABLE` or `STATEMENTS_TABLE`."""
+def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
+    """The rows of one of the `LIVE_TABLES`, except `pg_stat_activity`."""
+    if name == _ZONES_TABLE:
+        return list(completed(name, "name abbrev utc_offset is_dst", _zones(now)))
     if settings is None:
         return []
     rows: Sequence[Row]
@@ -109,6 +130,13 @@ def live_rows(name: str, settings: SessionSettings | None) -> list[Row]:
     else:
         columns, rows = settings.statement_rows()
     return list(completed(name, columns, rows))
+
+
+def _zones(now: datetime) -> Iterator[Row]:
+    for name in with_pauses(zone_names()):
+        local = now.astimezone(ZoneInfo(name))
+        offset = (local.utcoffset() or timedelta()) // timedelta(microseconds=1)
+        yield name, local.tzname(), Interval(0, 0, offset), bool(local.dst())
 
 
 def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
@@ -129,6 +157,8 @@ def completed(name: str, columns: str, rows: Iterable[Row]) -> Iterator[Row]:
 @cache
 def _completer(name: str, columns: str) -> Callable[[Row], Row]:
     table, given = system_tables()[name], columns.split()
+    if len(table.columns) == 1:
+        return tuple
     rest = [column for column in table.columns if column.name not in given]
     names = [*given, *(column.name for column in rest)]
     in_order = itemgetter(*(names.index(column.name) for column in table.columns))

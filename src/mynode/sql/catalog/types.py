@@ -8,9 +8,13 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.values.types import (
+    ANY_ARRAY,
     BPCHAR,
+    BYTEA,
+    INTEGER,
     INTERVAL,
     NAME,
+    OID,
     RECORD,
     TEXTS,
     Category,
@@ -113,7 +117,7 @@ def type_facts() -> Mapping[int, TypeFacts]:
     return found
 
 
-_PSEUDO_TYPES: Final = {
+PSEUDO_TYPES: Final = {
     705: ("unknown", -2, "X"),
     2249: ("record", -1, "P"),
     2275: ("cstring", -2, "P"),
@@ -123,17 +127,37 @@ _PSEUDO_TYPES: Final = {
     2279: ("trigger", 4, "P"),
     2281: ("internal", 8, "P"),
     2287: ("_record", -1, "P"),
+    3500: ("anyenum", 4, "P"),
 }
 """The name, length and category of the types that no column has, by their oids."""
 
 
 def pseudo_type_rows() -> Iterator[Row]:
     """Like `type_rows`, for the types that only results and declarations of functions have."""
-    for oid, (name, length, category) in _PSEUDO_TYPES.items():
+    for oid, (name, length, category) in PSEUDO_TYPES.items():
         is_array = oid == RECORD.array_oid
         functions = _functions(_OF_ARRAYS.split()) if is_array else (("-", 0),) * 4
         related = RECORD.oid if is_array else 0, RECORD.array_oid if oid == RECORD.oid else 0
         yield oid, name, length, length > 0, category, False, *related, *_as_objects(functions), "i", "p", 0
+
+
+_WITH_MODIFIERS: Final = ("array", "bpchar", "interval", "numeric", "time", "varchar")
+_CSTRING, _INTERNAL, _ANY_ENUM = 2275, 2281, 3500
+
+
+def conversion_functions() -> dict[int, tuple[str, tuple[int, ...], int]]:
+    """The functions that read and write values, by their oids: the name, and the types of parameters and result."""
+    of_types = {facts.functions: oid for oid, facts in type_facts().items()}
+    of_types |= {_functions(_OF_ARRAYS.split()): ANY_ARRAY.oid, _functions(_OF_ENUMS.split()): _ANY_ENUM}
+    found: dict[int, tuple[str, tuple[int, ...], int]] = {}
+    for functions, type_ in of_types.items():
+        more = (
+            (OID.oid, INTEGER.oid) if functions[0][0].startswith(_WITH_MODIFIERS) else (OID.oid,) * (type_ == _ANY_ENUM)
+        )
+        reads = ((_CSTRING, *more), type_), ((_INTERNAL, *more), type_)
+        signatures = reads[0], ((type_,), _CSTRING), reads[1], ((type_,), BYTEA.oid)
+        found |= {oid: (name, *signature) for (name, oid), signature in zip(functions, signatures, strict=True)}
+    return found
 
 
 def _as_objects(functions: Iterable[tuple[str, int]]) -> Row:
@@ -184,7 +208,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
         )
 
 
-_NO_TYPES: Final = {oid: name for oid, (name, *_) in _PSEUDO_TYPES.items()} | {0: "-", 2276: '"any"', 2287: "record[]"}
+_NO_TYPES: Final = {oid: name for oid, (name, *_) in PSEUDO_TYPES.items()} | {0: "-", 2276: '"any"', 2287: "record[]"}
 """The names for oids of pseudo-types, in the declarations of functions."""
 
 

@@ -334,9 +334,11 @@ class Builder:
                 ]
                 return function_rows(calls, is_numbered=node.is_numbered)
             case plan.CatalogRows(name, columns, (column, value)):
-                return operators.catalog_rows_with(name, columns.index(column), Compiler().values((value,)))
+                return operators.catalog_rows_with(
+                    name, node.unused, columns.index(column), Compiler().values((value,))
+                )
             case plan.CatalogRows(name):
-                return operators.catalog_rows(name)
+                return operators.catalog_rows(name, node.unused)
             case plan.Scan() if self._calls_writers:
                 rows = self._scan(node)
                 return lambda context: rows(context.before_statement())

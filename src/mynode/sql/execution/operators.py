@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from typing import Final
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Final, TypeAlias
 
-from mynode.base.pausing import empty
+from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql.catalog.activity import ACTIVITY_COLUMNS, ACTIVITY_TABLE, activity_rows
+from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import LIVE_TABLES, completed, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
@@ -15,8 +16,6 @@ from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
-
-_SEQUENCES_TABLE: Final = "pg_catalog.pg_sequences"
 
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
@@ -34,37 +33,60 @@ def notifying(channel: str, payload: str) -> Execute:
     return without_rows(run)
 
 
-def catalog_rows(name: str) -> Batches:
-    """All rows of a system table."""
+def catalog_rows(name: str, unused: frozenset[int]) -> Batches:
+    """All rows of a system table. The columns at the `unused` ordinals may have any value."""
     if name in LIVE_TABLES:
         return lambda context: in_batches(_live_rows(name, context))
-    return lambda context: _with_state(name, system_rows(name, context.objects()), context)
+    changing = _changing(name, unused)
+    return lambda context: in_batches(_with_state(system_rows(name, context.objects()), changing, context))
 
 
-def _with_state(name: str, rows: Sequence[Row], context: ExecutionContext) -> Iterator[list[Row]]:
-    """The rows in batches, with the values that can change while the catalog does not."""
-    return in_batches([with_last_value(context, row) for row in rows] if name == _SEQUENCES_TABLE else rows)
+def _estimated_rows(context: ExecutionContext, row: Row) -> int:
+    return context.facts().row_count(int(str(row[0]))) or 0
+
+
+_State: TypeAlias = Callable[[ExecutionContext, Row], Value]
+_CHANGING: Final[Mapping[str, Mapping[str, _State]]] = {
+    "pg_catalog.pg_sequences": {"last_value": lambda context, row: with_last_value(context, row)[-1]},
+    "pg_catalog.pg_class": {
+        "reltuples": lambda context, row: float(_estimated_rows(context, row)),
+        "relpages": lambda context, row: context.facts().pages(int(str(row[0]))),
+    },
+    **{f"pg_catalog.pg_stat_{whose}_tables": {"n_live_tup": _estimated_rows} for whose in ("user", "all")},
+}
+"""The columns whose values change while the catalog does not. They are computed only for queries that use them."""
+
+
+def _changing(name: str, unused: frozenset[int]) -> dict[int, _State]:
+    states = _CHANGING.get(name, {})
+    columns = enumerate(system_tables()[name].columns)
+    return {ordinal: states[each.name] for ordinal, each in columns if each.name in states and ordinal not in unused}
+
+
+def _with_state(rows: Sequence[Row], changing: Mapping[int, _State], context: ExecutionContext) -> Sequence[Row]:
+    for ordinal, state in changing.items():
+        rows = [(*row[:ordinal], state(context, row), *row[ordinal + 1 :]) for row in with_pauses(rows)]
+    return rows
 
 
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
     if name == ACTIVITY_TABLE:
         rows = [] if context.settings is None else context.backend().rows(None, context.present())
         return list(completed(name, ACTIVITY_COLUMNS, activity_rows(rows, context.unrecorded_catalog())))
-    return live_rows(name, context.settings)
+    return live_rows(name, context.settings, context.now)
 
 
-def catalog_rows_with(name: str, ordinal: int, value: Callable[[ExecutionContext], Row]) -> Batches:
-    """The rows of a system table with this value in the column at `ordinal`."""
+def catalog_rows_with(
+    name: str, unused: frozenset[int], ordinal: int, value: Callable[[ExecutionContext], Row]
+) -> Batches:
+    """Like `catalog_rows`, but only the rows with this value in the column at `ordinal`."""
+    every, changing = catalog_rows(name, unused - {ordinal}), _changing(name, unused - {ordinal})
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         (wanted,) = value(context)
-        if name == _SEQUENCES_TABLE:
-            rows = system_rows(name, context.objects())
-            rows = [row for row in rows if ordinal == len(row) - 1 or row[ordinal] == wanted]
-            return ([row for row in batch if row[ordinal] == wanted] for batch in _with_state(name, rows, context))
-        if name in LIVE_TABLES:
-            return in_batches([row for row in _live_rows(name, context) if row[ordinal] == wanted])
-        return in_batches(system_rows_with(name, ordinal, wanted, context.objects()))
+        if name in LIVE_TABLES or ordinal in changing:
+            return ([row for row in batch if row[ordinal] == wanted] for batch in every(context))
+        return in_batches(_with_state(system_rows_with(name, ordinal, wanted, context.objects()), changing, context))
 
     return run
 

@@ -9,13 +9,14 @@ from decimal import Decimal
 from itertools import product
 from typing import Final, Protocol
 
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import SearchPath, is_temporary
 from mynode.relation.schema import Sequence
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.series import returning
-from mynode.values.arrays import Array
+from mynode.values.arrays import Array, elements
 from mynode.values.types import (
     BIGINT,
     BOOLEAN,
@@ -24,8 +25,10 @@ from mynode.values.types import (
     NAME,
     NUMERIC,
     OID,
+    OIDVECTOR,
     TEXT,
     TEXT_ARRAY,
+    Row,
     SqlType,
     Value,
     array_of,
@@ -46,6 +49,18 @@ class CatalogFacts(Protocol):
 
     def is_visible(self, oid: int) -> bool | None:
         """Whether a relation can be used without the name of its schema."""
+
+    def is_visible_type(self, oid: int) -> bool | None:
+        """Whether a type can be used without the name of its schema."""
+
+    def temporary_schemas(self) -> tuple[int, list[int]]:
+        """The oid of the session's schema of temporary tables, or 0, and the oids of those of other sessions."""
+
+    def identify(self, catalog: int, oid: int, part: int) -> Row:
+        """An object's kind, schema, name and full name. `catalog` is the oid of its table, `part` a column or 0."""
+
+    def database_size_bytes(self, named: int | str) -> int | None:
+        """The approximate size of a database on one node. Raises `InvalidCatalogNameError` for an unknown name."""
 
     def constraint_definition(self, oid: int, *, pretty: bool) -> str | None:
         """The definition of a constraint in SQL, with fewer parentheses if `pretty`."""
@@ -165,6 +180,15 @@ def relation_in(facts: CatalogFacts, name: str) -> int:
     return oid
 
 
+def _type_names(context: CatalogContext, oids: Array) -> str:
+    return ", ".join(context.facts().format_type(oid, None) for oid in with_pauses(oids))
+
+
+def _options(options: Array) -> list[Row]:
+    """The name and the value of each `name=value`."""
+    return [(*option.split("=", 1), None)[:2] for option in with_pauses(elements(options)) if option is not None]
+
+
 def _about_function(what: str) -> Implementation:
     def describe(context: CatalogContext, oid: int, pretty: bool = False) -> str | None:
         text = context.facts().about_routine(what, oid, pretty=pretty)
@@ -277,6 +301,15 @@ def _total_size(context: CatalogContext, relation: int | str) -> int | None:
     return _size(context, relation, with_indexes=True)
 
 
+def _indexes_size(context: CatalogContext, relation: int | str) -> int | None:
+    total = _total_size(context, relation)
+    return total and total - (_own_size(context, relation) or 0)
+
+
+def _database_size(context: CatalogContext, database: int | str) -> int | None:
+    return context.facts().database_size_bytes(database)
+
+
 def _size(context: CatalogContext, relation: int | str, *, with_indexes: bool) -> int | None:
     oid = relation_named(context, relation) if isinstance(relation, str) else relation
     return context.facts().size_bytes(oid, with_indexes=with_indexes)
@@ -302,7 +335,7 @@ _GUARDED: Final = {
 _OBJECTS: Final = (*product((TEXT, OID)), *product((TEXT, OID), (TEXT, OID)))
 """The types of the arguments `object` and `user, object`, each of which can be a name or an oid."""
 _KINDS: Final = (
-    *("collation", "conversion", "function", "opclass", "operator", "opfamily", "statistics_obj", "type"),
+    *("collation", "conversion", "function", "opclass", "operator", "opfamily", "statistics_obj"),
     *("ts_config", "ts_dict", "ts_parser", "ts_template"),
 )
 
@@ -357,8 +390,18 @@ CATALOG: Final = (
         for types in _OBJECTS
     ),
     *(_asking("pg_has_role", (*types, TEXT), BOOLEAN, _has_privilege("role")) for types in _OBJECTS),
-    *(Function("pg_database_size", (database,), BIGINT, _nothing, nullable=True) for database in (OID, TEXT)),
-    returning("pg_options_to_table", (TEXT_ARRAY,), (("option_name", TEXT), ("option_value", TEXT)), lambda _: ()),
+    *(_asking("pg_database_size", (database,), BIGINT, _database_size) for database in (OID, TEXT)),
+    *(_asking("pg_indexes_size", (type_,), BIGINT, _indexes_size) for type_ in (OID, TEXT)),
+    _asking("pg_type_is_visible", (OID,), BOOLEAN, lambda context, oid: context.facts().is_visible_type(oid)),
+    _asking("oidvectortypes", (array_of(OID) or OIDVECTOR,), TEXT, _type_names),
+    returning(
+        "pg_identify_object",
+        (OID, OID, INTEGER),
+        (("type", TEXT), ("schema", TEXT), ("name", TEXT), ("identity", TEXT)),
+        lambda context, *address: (context.facts().identify(*address),),
+        takes_context=True,
+    ),
+    returning("pg_options_to_table", (TEXT_ARRAY,), (("option_name", TEXT), ("option_value", TEXT)), _options),
     returning("pg_partition_ancestors", (OID,), (("relid", OID),), lambda _: ()),
     Function("pg_relation_is_publishable", (OID,), BOOLEAN, _yes),
     Function("pg_encoding_to_char", (INTEGER,), NAME, lambda number: _ENCODING if number == _ENCODING_NUMBER else ""),
@@ -367,8 +410,10 @@ CATALOG: Final = (
     Function("pg_client_encoding", (), NAME, lambda: _ENCODING),
     Function("pg_tablespace_location", (OID,), TEXT, lambda _: ""),
     Function("pg_is_in_recovery", (), BOOLEAN, lambda: False),
-    Function("pg_is_other_temp_schema", (OID,), BOOLEAN, lambda _: False),
-    Function("pg_my_temp_schema", (), OID, lambda: 0),
+    _asking(
+        "pg_is_other_temp_schema", (OID,), BOOLEAN, lambda context, oid: oid in context.facts().temporary_schemas()[1]
+    ),
+    _asking("pg_my_temp_schema", (), OID, lambda context: context.facts().temporary_schemas()[0]),
     Function("pg_stat_get_numscans", (OID,), BIGINT, lambda _: 0),
     Function("pg_advisory_unlock_all", (), TEXT, lambda: ""),
     *(Function("pg_size_pretty", (type_,), TEXT, _size_pretty) for type_ in (BIGINT, NUMERIC)),

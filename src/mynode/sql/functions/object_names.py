@@ -6,10 +6,11 @@ Types are known without the catalog. All other objects are looked up in `Executi
 from __future__ import annotations
 
 import re
-from functools import cache
+from functools import cache, partial
 from typing import Final, Protocol
 
 from mynode.base.sql_errors import (
+    FeatureNotSupportedError,
     InvalidNameError,
     InvalidSchemaNameError,
     SqlError,
@@ -43,6 +44,12 @@ class ObjectNames(Protocol):
     def routine_oid(self, text: str) -> int | None:
         """The oid of the user-defined function or procedure with this name or signature."""
 
+    def function_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
+        """The oid of the function with this name, whose parameters have the types with these oids."""
+
+    def database_name(self) -> str:
+        """The name of the session's database."""
+
     def name_of(self, kind: SqlType, oid: int) -> str | None:
         """The current name in SQL: quoted if necessary, and with its schema if this is not on the search path."""
 
@@ -60,9 +67,11 @@ _MISSING: Final[dict[SqlType, tuple[type[SqlError], str]]] = {
 }
 _PART: Final = r'"(?:[^"]|"")+"|[^".\s]+'
 _NAME: Final = re.compile(rf"\s*(?:({_PART})\s*\.\s*)?({_PART})\s*")
-_PSEUDO_TYPES: Final = {"record": 2249, "void": 2278, "trigger": 2279}
-"""Types that only declarations of functions have."""
-_PSEUDO_TYPE_NAMES: Final = {oid: name for name, oid in _PSEUDO_TYPES.items()}
+_WITH_DATABASE: Final = re.compile(rf"\s*({_PART})\s*\.(\s*(?:{_PART})\s*\.\s*(?:{_PART})\s*)")
+_SIGNATURE: Final = re.compile(r'((?:"[^"]*+"|[^"(])++)\((.*)\)\s*', re.DOTALL)
+_ARGUMENT: Final = re.compile(r'(?:"[^"]*+"|\([^)]*+\)|[^,"(])++')
+_ARRAY_BOUNDS: Final = re.compile(r"(?:\s*+\[[0-9]*+\])++$")
+_PADDING: Final = re.compile(r" (?=[(,)])|(?<=[(,]) ")
 _LONGEST_NAME: Final = 1_000
 """In characters, with the quotes and the name of the schema."""
 _NONE: Final = "-"
@@ -88,30 +97,50 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
         return ObjectId(0, _NONE)
     if text.isascii() and text.isdigit():
         return named_object(context, kind, int(text))
+    if len(text) > _LONGEST_NAME:
+        raise InvalidNameError("invalid name syntax")
     if kind is REGTYPE:
-        name = text.strip().removeprefix("pg_catalog.")
-        if name in _PSEUDO_TYPES:
-            return ObjectId(_PSEUDO_TYPES[name], name)
-        found = type_from_text(name)
-        if found is not None or read_name(text) is None:
-            return None if found is None else ObjectId(found.oid, str(found.base))
-    if kind in (REGPROC, REGPROCEDURE):
-        if (own := context.facts().routine_oid(text[:_LONGEST_NAME])) is not None:
-            return named_object(context, kind, own)
-        if "(" in text:
-            return None
+        return _find_type(context, text)
+    if kind in (REGPROC, REGPROCEDURE) and (own := context.facts().routine_oid(text)) is not None:
+        return named_object(context, kind, own)
+    if kind is REGPROCEDURE and (signature := _SIGNATURE.fullmatch(text)):
+        types = tuple(_existing(REGTYPE, context, each).oid for each in _ARGUMENT.findall(signature[2].strip()))
+        oid = context.facts().function_oid(*_own_name(context, signature[1]), types)
+    else:
+        oid = context.facts().find(kind, *_own_name(context, text))
+    return None if oid is None else named_object(context, kind, oid)
+
+
+def _own_name(context: _Context, text: str) -> tuple[str | None, str]:
+    """Like `read_name`, but the current database may come first. Raises `InvalidNameError`."""
+    if (longer := _WITH_DATABASE.fullmatch(text)) is not None:
+        if _unquoted(longer[1]) != context.facts().database_name():
+            raise FeatureNotSupportedError(f'cross-database references are not implemented: "{text}"')
+        text = longer[2]
     parts = read_name(text)
     if parts is None:
         raise InvalidNameError("invalid name syntax")
-    oid = context.facts().find(kind, *parts)
-    return None if oid is None else named_object(context, kind, oid)
+    return parts
+
+
+def _find_type(context: _Context, text: str) -> ObjectId | None:
+    """The type with this name in SQL, such as `double precision[]`, or in `pg_type`, such as `pg_catalog._float8`."""
+    name, brackets = _ARRAY_BOUNDS.subn("", text.strip())
+    spelled = _PADDING.sub("", " ".join(name.split())).removeprefix("pg_catalog.")
+    if (found := type_from_text(spelled + "[]" * brackets)) is not None:
+        return ObjectId(found.oid, str(found.base))
+    if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
+        return None
+    schema, own = _own_name(context, name)
+    oid = context.facts().find(REGTYPE, schema, f"_{own}" if brackets else own)
+    return None if oid is None else named_object(context, REGTYPE, oid)
 
 
 def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
     """The number with the name of its object. Without an object, it is shown as a number."""
     if not oid:
         return ObjectId(0, _NONE)
-    known = type_of_oid(oid) or _PSEUDO_TYPE_NAMES.get(oid) if kind is REGTYPE else None
+    known = type_of_oid(oid) if kind is REGTYPE else None
     name = context.facts().name_of(kind, oid) if known is None else str(known)
     return ObjectId(oid, name or str(oid))
 
@@ -121,15 +150,15 @@ def object_reader(kind: SqlType, source: SqlType) -> Implementation:
     """The cast of a text or a number to a type of `REGISTERED`. Its first argument is the context."""
     if source.category is not TEXT.category:
         return lambda context, oid: named_object(context, kind, oid)
-    error, message = _MISSING.get(kind, (UndefinedObjectError, '"{}" does not exist'))
+    return partial(_existing, kind)
 
-    def read(context: _Context, text: str) -> ObjectId:
-        found = find_object(context, kind, text)
-        if found is None:
-            raise error(message.format(text))
-        return found
 
-    return read
+def _existing(kind: SqlType, context: _Context, text: str) -> ObjectId:
+    found = find_object(context, kind, text)
+    if found is None:
+        error, message = _MISSING.get(kind, (UndefinedObjectError, '"{}" does not exist'))
+        raise error(message.format(text))
+    return found
 
 
 def _finder(kind: SqlType) -> Implementation:

@@ -34,8 +34,10 @@ def prune_columns(node: plan.QueryNode) -> plan.QueryNode:
 def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
     """The node with at least the wanted columns. If all are wanted, it has the same columns as before."""
     match node:
-        case plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
+        case plan.ValueRows() | plan.FunctionRows():
             return node
+        case plan.CatalogRows(columns=columns):
+            return replace(node, unused=frozenset(at for at, column in enumerate(columns) if column not in wanted))
         case plan.Scan():
             if node.key is not None:
                 return node

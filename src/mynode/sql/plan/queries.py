@@ -112,12 +112,14 @@ class CatalogRows:
     Attributes:
         key: return only the rows in which this column has this value.
         settled: the condition that `key` was made from. It is not tested again.
+        unused: the ordinals of the columns that nothing reads.
     """
 
     name: str
     columns: tuple[PlanColumn, ...]
     key: tuple[PlanColumn, Expression] | None = None
     settled: tuple[Expression, ...] = field(default=(), compare=False)
+    unused: frozenset[int] = frozenset()
 
 
 class FunctionRows(Frozen):
