@@ -16,11 +16,11 @@ from types import ModuleType
 
 import pytest
 import structlog
+from mynode.actors.groups import GroupsActor
+from mynode.actors.session_door import SessionDoor
 
 import mynode.machine.machine
 from mynode.actors.checkpointer import CheckpointerActor
-from mynode.actors.groups import GroupsActor
-from mynode.actors.session_door import SessionDoor
 from mynode.actors.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk_memory import MemoryFile

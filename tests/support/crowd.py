@@ -1,4 +1,4 @@
-"""Sessions whose statements reach a node together, so that they form groups."""
+"""Sessions whose statements reach a node together, so that they form batches."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 import trio
 
-from mynode.actors.sql_session import DEFAULT_TIMEOUTS, Timeouts
+from mynode.actors.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.base.pausing import counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
-from mynode.session.session import Session
+from mynode.session.short_statements import ShortStatements
 from mynode.session.statistics import Statistics
 from mynode.testing.in_process import InProcessCluster, SqlClient
 
@@ -24,9 +24,9 @@ COUNT = "SELECT count(*) FROM t"
 def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The statements that the shortcut has answered. Every statement tries it, however the last attempt went."""
     answered: list[str] = []
-    reply = Session.short_reply
+    reply = ShortStatements._reply
 
-    def noted(self: Session, request: StatementRequest, *others: Any) -> StatementReply:
+    def noted(self: ShortStatements, request: StatementRequest, *others: Any) -> StatementReply:
         answered.append(request.sql)
         return reply(self, request, *others)
 
@@ -35,7 +35,7 @@ def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         counts.detours = 0
         return counts
 
-    monkeypatch.setattr(Session, "short_reply", noted)
+    monkeypatch.setattr(ShortStatements, "_reply", noted)
     monkeypatch.setattr(Statistics, "known", known)
     return answered
 

@@ -1,7 +1,8 @@
 """SQL sessions on one state machine, without Trio and without a cluster: each statement runs to its answer in one call.
 
 Sessions interleave statement by statement, as the caller wants. What a cluster adds can be played: views that are old,
-proposals whose outcome is lost and which are applied later or never.
+proposals whose outcome is lost and which are applied later or never. Every lock is granted at once, as if the leader
+had forgotten all others. So validation alone keeps the transactions apart.
 """
 
 from __future__ import annotations
@@ -16,32 +17,25 @@ from typing import Final, TypeVar, assert_never
 from mynode.base.errors import InvariantViolation, MyNodeError, OutcomeUnknownError
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant
-from mynode.base.pausing import Pause, paced
 from mynode.machine.commands import Command, TransactionCommand, encode_command
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.session.api import ColumnInfo, Notice, Row, StatementReply, StatementRequest, TransactionStatus, Value
-from mynode.session.claims_api import ClaimResponse, ClaimVerdict, ClaimWait
 from mynode.session.effects import (
     Answer,
     Backoff,
-    Claim,
     CollectedMarks,
     CollectMarks,
     Emit,
-    GoFirst,
-    HeadStart,
     Limit,
+    Lock,
     OpenFreshView,
     OpenView,
     Propose,
-    RunInLane,
     SessionEffect,
 )
-from mynode.session.lane import Lane
-from mynode.session.lane_api import LaneAnswer, LaneRefusal
 from mynode.session.session import Session
 from mynode.session.standing import Standings
 from mynode.session.steps import Steps
@@ -64,7 +58,6 @@ class SessionDatabase:
     Attributes:
         loses_outcomes: a proposal's session is told that its outcome is unknown, and the command waits in `held`.
         proposals: how many were made.
-        lane_refuses: what sessions hear from the lane instead of an outcome.
     """
 
     def __init__(self, *, random: Random | None = None, machine: Machine | None = None) -> None:
@@ -78,8 +71,6 @@ class SessionDatabase:
         self._random = random
         self._views = [self.machine.view()]
         self._sessions = 0
-        self.lane = Lane(engine=self.engine, now=lambda: NOW, random=Random(0))
-        self.lane_refuses: LaneRefusal | None = None
 
     def session(self, *, session_id: SessionId | None = None, user: str = "mynode") -> LocalSession:
         """A new session; with the id of another one, it is the same client on another node."""
@@ -102,39 +93,22 @@ class SessionDatabase:
 
     def perform(self, effect: SessionEffect) -> Answer:
         match effect:
-            case OpenFreshView():
+            case OpenFreshView() | Lock():
                 return self.machine.view()
             case OpenView(at_least):
                 return self._view(at_least)
-            case GoFirst():
-                return HeadStart(bytes(12), self.machine.view())
             case Propose(command):
                 self.proposals += 1
                 if self.loses_outcomes:
                     self.held.append(command)
                     raise OutcomeUnknownError("the answer is lost")
                 return self.apply(command)
-            case RunInLane(request):
-                return self.lane_refuses or self.run_lane([request])[0]
-            case Claim(wait=wait):
-                return ClaimResponse(b"", ClaimVerdict.BUSY if wait is ClaimWait.NOWAIT else ClaimVerdict.GRANTED)
             case CollectMarks():
                 return CollectedMarks(1, ())
             case Limit() | Backoff() | Emit():
                 return None
             case _:
                 assert_never(effect)
-
-    def run_lane(self, requests: Sequence[StatementRequest]) -> list[LaneAnswer]:
-        """Run a batch, and whatever it takes, to its end."""
-
-        def perform(effect: SessionEffect | Pause) -> Answer:
-            if isinstance(effect, Pause):
-                self.lane.end_turn()
-                return None
-            return self.perform(effect)
-
-        return _driven(paced(self.lane.run(requests)), perform)
 
     def _view(self, at_least: int) -> ReadView:
         if self._random is None:

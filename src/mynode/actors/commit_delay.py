@@ -9,19 +9,16 @@ round, and hardly wait:
     with it              A ──C···     A ──C     A ──C        three entries
                              B ──C    B ──C     B ──C
 
-So COMMITs wait for the sessions that have committed recently. If these do not come, the next attempts become rarer.
-A COMMIT never waits longer than its transaction took, or a slow session would set the pace of all others.
+So COMMITs wait for the sessions that have committed recently, unless those wait for a lock. If they do not come, the
+next attempts become rarer. A COMMIT never waits longer than its transaction took, or a slow session would set the pace
+of all others.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Hashable, Iterable
 from math import inf
-from typing import Final, Generic, TypeVar
-
-from mynode.actors.alarms import Alarms
-
-T = TypeVar("T")
+from typing import Final
 
 MOST_DELAY_S: Final = 0.03
 RECENT_S: Final = 0.1
@@ -31,48 +28,49 @@ ENOUGH_COMMITS: Final = 16
 _MOST_SKIPS: Final = 1_024
 
 
-class CommitDelay(Generic[T]):
-    """Collects COMMITs, and passes them to `release` in groups. Invariant: while any wait, an alarm is set."""
+class CommitDelay:
+    """Decides when the waiting COMMITs go.
 
-    def __init__(self, alarms: Alarms, release: Callable[[list[T]], None]) -> None:
-        self._alarms = alarms
-        self._release = release
-        self._waiting: list[T] = []
-        self._senders: list[Hashable] = []
-        self._deadline = inf
+    Attributes:
+        deadline: when they go at the latest.
+    """
+
+    def __init__(self) -> None:
+        self.deadline = inf
+        self._waiting: set[Hashable] = set()
+        self._excused: set[Hashable] = set()
         self._recent: dict[Hashable, float] = {}
-        """When the last COMMIT of each session was released; if it still waits, when it arrived."""
+        """When the last COMMIT of each session was released."""
         self._skips = self._penalty = 0
-        """How many more groups do not wait, and how many will not after the next wait in vain."""
+        """How many more batches do not wait, and how many will not after the next wait in vain."""
 
-    def add(self, commits: list[T], sessions: list[Hashable], now: float) -> None:
-        """These sessions have sent these COMMITs. `now` is Trio's time."""
-        self._waiting += commits
-        self._senders += sessions
-        shortest_s = now - max([self._recent.get(session, -inf) for session in sessions])
+    def add(self, session: Hashable, now: float) -> None:
+        """The session has sent a COMMIT."""
+        self._waiting.add(session)
+        self._excused.discard(session)
+        self.deadline = min(self.deadline, now + min(now - self._recent.get(session, -inf), MOST_DELAY_S))
+
+    def excuse(self, sessions: Iterable[Hashable]) -> None:
+        """These sessions wait for locks, perhaps those of a waiting COMMIT."""
+        self._excused.update(session for session in sessions if session in self._recent)
+
+    def holds_back(self, now: float) -> bool:
+        """Whether the COMMITs should wait longer. If not, call `release`."""
         self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
-        self._recent.update(dict.fromkeys(sessions, now))
-        expected = min(len(self._recent), ENOUGH_COMMITS)
-        if self._skips or expected < FEWEST_SESSIONS:
+        expected = self._recent.keys() | self._waiting
+        if self._skips or not self._waiting or len(expected) < FEWEST_SESSIONS:
             self._skips = max(0, self._skips - 1)
-            self._end(now)
-        elif len(self._waiting) >= expected:
+        elif len(self._waiting) >= ENOUGH_COMMITS or expected <= self._waiting | self._excused:
             self._penalty //= 2
-            self._end(now)
+        elif now >= self.deadline:
+            self._skips, self._penalty = self._penalty, min(2 * self._penalty + 2, _MOST_SKIPS)
         else:
-            self._deadline = min(self._deadline, now + min(shortest_s, MOST_DELAY_S))
-            self._alarms.set(self._give_up, self._deadline)
+            return True
+        return False
 
-    def close(self) -> None:
-        """Release nothing more, because the node stops."""
-        self._alarms.clear(self._give_up)
-
-    def _give_up(self) -> None:
-        self._skips, self._penalty = self._penalty, min(2 * self._penalty + 2, _MOST_SKIPS)
-        self._end(self._deadline)
-
-    def _end(self, now: float) -> None:
-        self._alarms.clear(self._give_up)
-        self._recent.update(dict.fromkeys(self._senders, now))
-        group, self._waiting, self._senders, self._deadline = self._waiting, [], [], inf
-        self._release(group)
+    def release(self, now: float) -> None:
+        """The waiting COMMITs go, perhaps early, with a batch of statements."""
+        if self._waiting:
+            self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
+            self._recent.update(dict.fromkeys(self._waiting, now))
+            self._waiting, self._excused, self.deadline = set(), set(), inf

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from operator import attrgetter
-from typing import Final, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
 import trio
 
@@ -18,6 +18,45 @@ from mynode.session.signals import Signal, size_of
 
 REFUSALS: Final = 1_024
 """If a client does not read, at most this many refusals wait; then the connection is closed."""
+
+
+class Connection(Protocol):
+    """A client connection, as the node's sessions use it."""
+
+    user_id: int | None
+    """See `Identity.login_id`."""
+
+    client_host: str
+    """The client's IP address, or empty."""
+
+    pid: int
+    """The process id of its newest session."""
+
+    overflow: list[StatementReply]
+    """Replies from `post` that wait because the client reads too slowly."""
+
+    @property
+    def user(self) -> str:
+        """The authenticated user."""
+
+    async def put(self, reply: StatementReply) -> None:
+        """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
+
+    def post(self, reply: StatementReply) -> None:
+        """Queue a final reply without waiting. Its statement must have begun while `overflow` was empty."""
+
+    def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
+        """Answer a statement with an error, without passing it to a session."""
+
+    def signal(self, session_id: SessionId, signal: Signal) -> bool:
+        """Queue a session's signal, unless it has notifications and too many wait. Returns whether it was queued."""
+
+    def tell(self, members: KnownMembers) -> None:
+        """Tell the client about the cluster's members."""
+
+    def shut(self) -> None:
+        """Accept no more replies."""
+
 
 Route: TypeAlias = "Callable[[FrontConnection, Sequence[SessionRequest]], Sequence[SessionRequest]]"
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar
 
 import trio
 
@@ -154,6 +155,30 @@ class Reply(Generic[T]):
         self._task = None
         self.abandoned = True
         return trio.lowlevel.Abort.SUCCEEDED
+
+
+class Forwarded(Reply[T]):
+    """A reply for an actor that waits only at its inbox: once it is answered, it is posted there as a message.
+
+    Attributes:
+        subject: tells the actor what it had asked.
+    """
+
+    __slots__ = ("_post", "subject")
+
+    def __init__(self, post: Callable[[Forwarded[Any]], object], subject: object) -> None:
+        super().__init__()
+        self._post = post
+        self.subject = subject
+
+    def answer(self, value: T | MyNodeError) -> None:
+        """See `Reply.answer`."""
+        super().answer(value)
+        self._post(self)
+
+    def outcome(self) -> T | MyNodeError:
+        """The answer, which must have arrived."""
+        return unreachable("a reply is posted when it is answered") if self._answer is None else self._answer
 
 
 def _go_on_waiting(_raise_cancel: object) -> trio.lowlevel.Abort:

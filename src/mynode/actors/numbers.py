@@ -35,6 +35,7 @@ from mynode.relation.counter_records import (
     counter_key,
 )
 from mynode.relation.number_keeper import NumberKeeper, Reservation
+from mynode.transactions.lock_messages import TurnedAway
 
 _MOST_WAITING: Final = MAX_PEERS * MAX_SESSIONS + COUNTERS_IN_MEMORY
 _RELEASE_PATIENCE_S: Final = 0.3
@@ -188,4 +189,5 @@ class NumbersActor:
         return self._session, self._sequence
 
     async def _propose(self, command: Command, patience_s: float) -> Outcome:
-        return await self._access.propose(command, Reply(), trio.current_time() + patience_s)
+        outcome = await self._access.propose(command, Reply(), trio.current_time() + patience_s)
+        return Conflicted(b"") if isinstance(outcome, TurnedAway) else outcome

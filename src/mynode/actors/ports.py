@@ -17,16 +17,15 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.base.measures import Measures
 from mynode.base.versions import FORMAT
-from mynode.mvcc.keyspace import Areas
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
-from mynode.session.claims_api import ClaimMessage
-from mynode.session.lane_api import LaneMessage
+from mynode.session.batch_messages import BatchMessage
 from mynode.session.signals import Signal
+from mynode.transactions.lock_messages import LockMessage
 
 
 class NodeIdentity(Frozen):
@@ -231,24 +230,10 @@ class ClockReading(Frozen):
     time_ms: int
 
 
-class PrecedenceRequest(Frozen):
-    """Asks the leader's node to hold back all other proposals that write into these areas; see `actors.precedence`.
+class Obsolete(Frozen):
+    """A request that only an older release serves. Sending it back sends `refusal`, an encoded item."""
 
-    A request without areas gives up precedence.
-    """
-
-    proposal: ProposalId
-    areas: Areas
-
-
-class PrecedenceResponse(Frozen):
-    """The proposal has precedence: no entry after index `after` writes into its areas. 0 refuses the request."""
-
-    proposal: ProposalId
-    after: LogIndex
-
-
-PrecedenceMessage: TypeAlias = PrecedenceRequest | PrecedenceResponse
+    refusal: bytes
 
 
 class TraceRequest(Frozen):
@@ -265,10 +250,8 @@ class TraceResponse(Frozen):
 
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
-PeerMessage: TypeAlias = (
-    Message | LaneMessage | PrecedenceMessage | ClaimMessage | TraceMessage | ClockReading | ErrandMessage
-)
-"""All messages between nodes: Raft, the hot lane, precedence, claims, traces and the cluster clock."""
+PeerMessage: TypeAlias = Message | LockMessage | BatchMessage | TraceMessage | ClockReading | ErrandMessage | Obsolete
+"""All messages between nodes: Raft, locks, batches, traces, the cluster clock and errands."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
 

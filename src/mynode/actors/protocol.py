@@ -1,80 +1,77 @@
 """The map of a node: every actor, the messages in its inbox, their senders, and what happens if the inbox is full.
 
-| actor          | messages         | senders                        | capacity               | when full           |
-|----------------|------------------|--------------------------------|------------------------|---------------------|
-| rpc_front      | `FrontMessage`   | services (rpc/), embedded      | `FRONT_INBOX`          | the request refused |
-| sql_session ×n | `SessionRequest` | rpc_front, services            | `limits.SESSION_INBOX` | the request refused |
-| groups         | `Ticket`         | sql_session                    | `limits.MAX_SESSIONS`  | it runs alone       |
-| raft           | `RaftMessage`    | sql_session, hot_lane, peers,  | `RAFT_INBOX`           | asks refused, the   |
-|                |                  | log_store, state_machine,      |                        | rest dropped        |
-|                |                  | checkpointer, peer_link,       |                        |                     |
-|                |                  | ticker                         |                        |                     |
-| log_store      | `LogMessage`     | raft, services, checkpointer   | `LOG_INBOX`            | offered again later |
-| checkpointer   | `PagesMessage`   | raft                           | `PAGES_INBOX`          | offered again later |
-| state_machine  | `StateMessage`   | raft, sql_session, hot_lane,   | `STATE_INBOX`          | the sender waits    |
-|                |                  | rpc_front, checkpointer        |                        |                     |
-| lane_router    | `RouterMessage`  | sql_session, services (peers)  | `ROUTER_INBOX`         | refused or dropped  |
-| hot_lane       | `LaneTask`       | lane_router                    | `LANE_INBOX`           | refused             |
-| peer_link ×n   | `PeerBatch`      | raft, lane_router, hot_lane,   | `PEER_OUTBOX_MESSAGES` | dropped             |
-|                |                  | timekeeper                     |                        |                     |
-| errands        | errands, results | sql_session, services (peers), | two for each session   | asked again later   |
-|                |                  | numbers                        | of the cluster         |                     |
-| numbers        | `NumberMessage`  | errands                        | one for each           | asked again later   |
-| formats        | nothing          |                                |                        |                     |
-| timekeeper     | nothing          |                                |                        |                     |
-| sweeper        | nothing          |                                |                        |                     |
+| actor          | messages         | senders                               | capacity         | when full           |
+|----------------|------------------|---------------------------------------|------------------|---------------------|
+| rpc_front      | `FrontMessage`   | connections, sql_session, batcher,    | `FRONT_REQUESTS` | requests refused    |
+|                |                  | raft, peers, and answers to its asks  |                  |                     |
+| sql_session ×n | `RunAlone`       | rpc_front                             | one              | never               |
+| batcher        | `BatcherMessage` | rpc_front, locks, peers               | `BATCHER_INBOX`  | jobs run alone      |
+| locks          | `LocksMessage`   | rpc_front, sql_session, raft, peers   | `PEER_INBOX_…`   | peers' ones dropped |
+| raft           | `RaftMessage`    | rpc_front, sql_session, batcher,      | `RAFT_INBOX`     | asks refused, the   |
+|                |                  | locks, peers, log_store, ticker,      |                  | rest dropped        |
+|                |                  | state_machine, checkpointer           |                  |                     |
+| log_store      | `LogMessage`     | raft, services, checkpointer          | `LOG_INBOX`      | offered again later |
+| checkpointer   | `PagesMessage`   | raft                                  | `PAGES_INBOX`    | offered again later |
+| state_machine  | `StateMessage`   | raft, sql_session, locks, rpc_front,  | `STATE_INBOX`    | the sender waits,   |
+|                |                  | checkpointer                          |                  | or is refused       |
+| peer_link ×n   | `PeerBatch`      | raft, locks, batcher, rpc_front,      | `PEER_OUTBOX_…`  | dropped             |
+|                |                  | errands, timekeeper                   |                  |                     |
+| errands        | errands, results | sql_session, numbers, peers           | two a session    | asked again later   |
+| numbers        | `NumberMessage`  | errands                               | one a session    | asked again later   |
+| formats        | nothing          |                                       |                  |                     |
+| timekeeper     | nothing          |                                       |                  |                     |
+| sweeper        | nothing          |                                       |                  |                     |
 
 Senders may wait for a full inbox only along these arrows, so no two actors can wait for each other: checkpointer →
-log_store, sql_session, hot_lane → raft → state_machine. In the other direction nothing waits. A `Reply` always has room
-for its answer, and raft never waits for the disk: if log_store or checkpointer is full, raft keeps the message and
-tries again at its next turn. So raft always reads its inbox soon. `RAFT_RESERVED` slots of that inbox are reserved for
-messages that must not be refused.
+log_store, and sql_session or raft → state_machine. In the other direction nothing waits. A `Reply` always has room for
+its answer, and raft never waits for the disk: if log_store or checkpointer is full, raft keeps the message and tries
+again at its next turn. So raft always reads its inbox soon. `RAFT_RESERVED` slots of that inbox are reserved for
+messages that must not be refused. For rpc_front and locks, the capacity counts only for what comes from outside the
+node; the node's own messages are few for each session, and always fit.
 
-Messages are immutable, except that the `Reply` in a request is answered once. Every request is answered exactly once,
+A message hands over whatever is mutable in it: the sender does not use it again. The exceptions are the `Reply` in a
+request, which is answered once, and the `Interruption` of a statement. Every request is answered exactly once,
 even at shutdown: an actor that ends answers its open requests and those in its inbox with `ShuttingDownError`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Final, Protocol, TypeAlias
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import trio
-from msgspec import Struct
 
-from mynode.actors.mailbox import Reply
-from mynode.actors.ports import PeerMessage, PrecedenceMessage, Refuse
+from mynode.actors.connection import Connection
+from mynode.actors.mailbox import Forwarded, Reply
+from mynode.actors.ports import PeerMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Version
-from mynode.base.limits import MAX_GROUPS, MAX_SESSIONS, PEER_INBOX_MESSAGES
+from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
+from mynode.base.limits import MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Outcome
-from mynode.mvcc.keyspace import Areas
 from mynode.mvcc.view import ReadView
-from mynode.raft.effects import InstallSnapshot, Load, LoadSnapshot, Persist, RaftStatus, StoreSnapshotChunk
+from mynode.raft.effects import InstallSnapshot, Load, LoadSnapshot, Offered, Persist, RaftStatus, StoreSnapshotChunk
 from mynode.raft.events import Compacted, PeerIntroduced, SnapshotInstalled, SnapshotLoaded, SnapshotStored
 from mynode.raft.membership import Membership, MembershipChange
 from mynode.raft.messages import Entry, Message
-from mynode.session.api import KnownMembers, SessionRequest, StatementReply, StatementRequest
-from mynode.session.claims_api import ClaimMessage, ClaimRequest, ClaimResponse
-from mynode.session.lane_api import LaneAnswer, LaneMessage
-from mynode.session.session import Session
-from mynode.session.short import Way
-from mynode.session.signals import Signal
-from mynode.session.statistics import StatementCounts
-from mynode.session.steps import WriteResult
+from mynode.session.api import SessionRequest, StatementRequest
+from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.storage.raft_log import RaftLog
+from mynode.transactions.effects import Lock
+from mynode.transactions.lock_messages import Busy, LockAnswers, LockRequests, Release, TurnedAway
+
+if TYPE_CHECKING:
+    from mynode.actors.open_session import Interruption, OpenSession
 
 LOG_INBOX: Final = 1_024
 PAGES_INBOX: Final = 64
 STATE_INBOX: Final = 2 * MAX_SESSIONS
-FRONT_INBOX: Final = 1_024
-ROUTER_INBOX: Final = 2 * MAX_SESSIONS
-LANE_INBOX: Final = MAX_SESSIONS
-RAFT_RESERVED: Final = MAX_SESSIONS + MAX_GROUPS + 2 * LOG_INBOX + PAGES_INBOX + 16
-"""Slots in raft's inbox for one `AbandonProposal` of each session, each group and the lane, and for the answers of
-log_store, checkpointer and state_machine.
+FRONT_REQUESTS: Final = 2 * MAX_SESSIONS
+BATCHER_INBOX: Final = 2 * MAX_SESSIONS
+RAFT_RESERVED: Final = MAX_SESSIONS + 2 * LOG_INBOX + PAGES_INBOX + 256
+"""Slots in raft's inbox for one `AbandonProposal` of each session and of the batcher, for `AdmitProposals`, and for the
+answers of log_store, checkpointer and state_machine.
 """
 RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES + RAFT_RESERVED
 
@@ -83,11 +80,11 @@ RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES + RAFT_RESERVED
 
 
 class ProposeAsk(Frozen):
-    """A session proposes `command`. State_machine answers with its outcome."""
+    """A session proposes `command`. State_machine answers with its outcome, or raft with `TurnedAway`."""
 
     id: ProposalId
     command: bytes
-    reply: Reply[Outcome]
+    reply: Reply[Outcome | TurnedAway]
 
 
 class AbandonProposal(Frozen):
@@ -111,37 +108,17 @@ class FromPeer(Frozen):
     refuse: Refuse
 
 
-class PrecedenceAsk(Frozen):
-    """A transaction that failed validation asks for precedence in these areas, for the proposal with this id.
+class AdmitProposals(Frozen):
+    """From locks: append these offered proposals, if this node still leads in `term`. Answered with `Appended`."""
 
-    When it has precedence, the answer is the log's last index, which the transaction's view must include; 0 refuses it.
-    A request without areas has no reply, and gives up precedence. See `actors.precedence`.
-    """
-
-    proposal: ProposalId
-    areas: Areas
-    reply: Reply[LogIndex] | None
+    term: Term
+    offered: Sequence[Offered]
 
 
-class PrecedenceFromPeer(Frozen):
-    """A message about precedence from another node."""
+class ProposalTurnedAway(Frozen):
+    """From the gate of this node or another: stop repeating the proposal, and tell its proposer."""
 
-    sender: NodeId
-    message: PrecedenceMessage
-
-
-class ClaimAsk(Frozen):
-    """Claim rows for a transaction; answered when it has them or cannot get them. Without `reply`, release them."""
-
-    request: ClaimRequest
-    reply: Reply[ClaimResponse] | None
-
-
-class ClaimFromPeer(Frozen):
-    """Another node's message about claims."""
-
-    sender: NodeId
-    message: ClaimMessage
+    message: TurnedAway
 
 
 class LinkBroken(Frozen):
@@ -214,10 +191,8 @@ RaftMessage: TypeAlias = (
     | AbandonProposal
     | ReadAsk
     | FromPeer
-    | PrecedenceAsk
-    | PrecedenceFromPeer
-    | ClaimAsk
-    | ClaimFromPeer
+    | AdmitProposals
+    | ProposalTurnedAway
     | LinkBroken
     | PeerIntroduced
     | PersistDone
@@ -296,7 +271,7 @@ class ApplyEntries(Frozen):
     `Applied`."""
 
     entries: tuple[Entry, ...]
-    replies: Mapping[LogIndex, Reply[Outcome]]
+    replies: Mapping[LogIndex, Reply[Outcome | TurnedAway]]
     tell: bool = False
 
 
@@ -336,38 +311,100 @@ class BeginCheckpoint(Frozen):
 StateMessage: TypeAlias = ApplyEntries | OpenViews | RefuseViews | MachineStatusAsk | ReplaceMachine | BeginCheckpoint
 
 
-# --- to lane_router and hot_lane -------------------------------------------------------------------------------------
+# --- to locks --------------------------------------------------------------------------------------------------------
 
 
-class LaneAsk(Frozen):
-    """A session wants its statement to run in the hot lane on the leader's node. It waits for a limited time."""
+class LockAsk(Frozen):
+    """A session wants locks."""
 
-    request: StatementRequest
-    reply: Reply[LaneAnswer]
+    lock: Lock
+    reply: Reply[ReadView | Busy]
 
 
-class LaneFromPeer(Frozen):
-    """Messages from another node about hot lanes: statements for this node's lane, or answers from that node's."""
+class Unlock(Frozen):
+    """A session's `HeldLocks.releases`."""
+
+    releases: list[tuple[Release, bool]]
+
+
+class LocksFromPeer(Frozen):
+    """A message of another node's lock client or lock manager."""
 
     sender: NodeId
-    messages: tuple[LaneMessage, ...]
+    message: LockRequests | LockAnswers
 
 
-RouterMessage: TypeAlias = LaneAsk | LaneFromPeer
+class OfferProposals(Frozen):
+    """From raft: these proposals wait at the gate."""
+
+    offered: Sequence[Offered]
 
 
-class PeerAsk(Frozen):
-    """The request with this number from another node, which waits for an answer."""
+class Appended(Frozen):
+    """From raft: of the last `AdmitProposals`, these are in the log, which ends at `last_index`."""
 
-    peer: NodeId
-    number: int
+    term: Term
+    ids: Sequence[ProposalId]
+    last_index: LogIndex
 
 
-class LaneTask(Frozen):
-    """From lane_router: run this statement, and answer `asker`."""
+class NewLeader(Frozen):
+    """From raft: the term or its leader has changed. `last_index` is the end of this node's log."""
 
+    term: Term
+    leader: NodeId | None
+    last_index: LogIndex
+    voters: Sequence[NodeId]
+
+
+class WakeUp(Frozen):
+    """A deadline of the actor has passed."""
+
+
+LocksMessage: TypeAlias = (
+    LockAsk
+    | Unlock
+    | LocksFromPeer
+    | OfferProposals
+    | Appended
+    | NewLeader
+    | LinkBroken
+    | PeerIntroduced
+    | TickNow
+    | WakeUp
+    | Forwarded[Any]
+)
+
+
+# --- to batcher ------------------------------------------------------------------------------------------------------
+
+
+class Jobs(Frozen):
+    """From the rpc_front of this node or another. Answered with `BatchAnswers`."""
+
+    sender: NodeId
+    requests: BatchRequests
+
+
+class SessionsWait(Frozen):
+    """From locks: these sessions wait for a lock, so their COMMITs will not come soon."""
+
+    sessions: Sequence[SessionId]
+
+
+BatcherMessage: TypeAlias = Jobs | SessionsWait | WakeUp
+
+
+# --- to sql_session --------------------------------------------------------------------------------------------------
+
+
+class RunAlone(Frozen):
+    """From rpc_front: take the session, run this statement, and answer with `SessionBack`, which repeats `slot`."""
+
+    session: OpenSession
     request: StatementRequest
-    asker: Reply[LaneAnswer] | PeerAsk
+    interruption: Interruption
+    slot: object
 
 
 # --- to peer_link ----------------------------------------------------------------------------------------------------
@@ -379,91 +416,33 @@ PeerBatch: TypeAlias = tuple[PeerMessage, ...]
 # --- to rpc_front ----------------------------------------------------------------------------------------------------
 
 
-class Connection(Protocol):
-    """A client connection, as the node's sessions use it."""
-
-    user_id: int | None
-    """See `Identity.login_id`."""
-
-    client_host: str
-    """The client's IP address, or empty."""
-
-    pid: int
-    """The process id of its newest session."""
-
-    overflow: list[StatementReply]
-    """Replies from `post` that wait because the client reads too slowly."""
-
-    @property
-    def user(self) -> str:
-        """The authenticated user."""
-
-    async def put(self, reply: StatementReply) -> None:
-        """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
-
-    def post(self, reply: StatementReply) -> None:
-        """Queue a final reply without waiting. Its statement must have begun while `overflow` was empty."""
-
-    def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
-        """Answer a statement with an error, without passing it to a session."""
-
-    def signal(self, session_id: SessionId, signal: Signal) -> bool:
-        """Queue a session's signal, unless it has notifications and too many wait. Returns whether it was queued."""
-
-    def tell(self, members: KnownMembers) -> None:
-        """Tell the client about the cluster's members."""
-
-    def shut(self) -> None:
-        """Accept no more replies."""
-
-
-class TicketOwner(Protocol):
-    """The session of a `Ticket`. Each method closes the ticket, and does nothing if it is closed already."""
-
-    def finish(self, ticket: Ticket, result: WriteResult, version: Version, now: float) -> None:
-        """The statement has succeeded. `now` is Trio's time."""
-
-    def fail(self, ticket: Ticket, error: MyNodeError) -> None:
-        """The group got no view or no outcome, or a COMMIT has lost a conflict."""
-
-    def open(self, ticket: Ticket, view: ReadView) -> None:
-        """Run the first statement of a transaction on this fresh view."""
-
-    def take_back(self, ticket: Ticket) -> None:
-        """The statement was certainly not executed, and the session must run it."""
-
-
-class Ticket(Struct):
-    """A statement that may run in a group.
-
-    Attributes:
-        started: when it arrived, by Trio's clock.
-        is_open: whether its session still waits for the group.
-        may_commit: whether its writes are in the group's transaction.
-    """
-
-    owner: TicketOwner
-    session: Session
-    request: StatementRequest
-    counts: StatementCounts
-    way: Way
-    started: float
-    is_open: bool = True
-    may_commit: bool = False
-
-
 class Submit(Frozen):
-    """Requests from a connection, the first of which opens a session."""
+    """Requests from a connection."""
 
     connection: Connection
-    requests: tuple[SessionRequest, ...]
+    requests: Sequence[SessionRequest]
 
 
 class Disconnect(Frozen):
-    """Wakes rpc_front to close the sessions of the connections that are listed as ended.
+    """The connection has ended, so its sessions end."""
 
-    May be dropped if the inbox is full, because then rpc_front wakes anyway.
-    """
+    connection: Connection
 
 
-FrontMessage: TypeAlias = Submit | Disconnect
+class SessionBack(Frozen):
+    """From sql_session: the statement has its final reply."""
+
+    session: OpenSession
+    slot: object
+
+
+class WakeSession(Frozen):
+    """A deadline of this session has passed, or the node needs its memory."""
+
+    connection: Connection
+    session_id: SessionId
+
+
+FrontMessage: TypeAlias = (
+    Submit | Disconnect | SessionBack | WakeSession | BatchAnswers | NewLeader | LinkBroken | WakeUp | Forwarded[Any]
+)

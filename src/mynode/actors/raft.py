@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from itertools import repeat
 from typing import Final, assert_never
 
@@ -17,28 +17,30 @@ from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.newest_view import NewestView
 from mynode.actors.operators import OperatorAsks
 from mynode.actors.ports import Refuse
-from mynode.actors.precedence import Precedence
 from mynode.actors.protocol import (
     RAFT_RESERVED,
     AbandonProposal,
+    AdmitProposals,
+    Appended,
     AppendPersists,
     Applied,
     ApplyEntries,
     ChangeAsk,
     CheckpointDone,
-    ClaimAsk,
-    ClaimFromPeer,
     CutLog,
     DiskFull,
     FromPeer,
+    FrontMessage,
     LinkBroken,
     LoadDone,
+    LocksMessage,
     LogMessage,
+    NewLeader,
+    OfferProposals,
     OpenViews,
     PagesMessage,
     PersistDone,
-    PrecedenceAsk,
-    PrecedenceFromPeer,
+    ProposalTurnedAway,
     ProposeAsk,
     RaftMessage,
     RaftStatusAsk,
@@ -58,9 +60,9 @@ from mynode.base.errors import (
     OutcomeUnknownError,
     ShuttingDownError,
 )
-from mynode.base.ids import LogIndex, NodeId, ProposalId
+from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
 from mynode.base.limits import CHECKPOINT_ENTRIES, ELECTION_TICKS, MAX_UNAPPLIED_BYTES
-from mynode.machine.outcomes import Conflicted, Outcome
+from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft import events
 from mynode.raft.core import RaftCore
@@ -80,6 +82,7 @@ from mynode.raft.log import ENTRY_OVERHEAD_BYTES
 from mynode.raft.messages import Entry, EntryKind, Heartbeat, HeartbeatResponse, Message, Proposal
 from mynode.session.api import KnownMembers
 from mynode.session.tracing import Point
+from mynode.transactions.lock_messages import TurnedAway
 
 log = structlog.get_logger(__name__)
 
@@ -113,6 +116,8 @@ class RaftActor:
         inbox: Inbox[RaftMessage],
         log_store: Inbox[LogMessage],
         state_machine: Inbox[StateMessage],
+        locks: Inbox[LocksMessage],
+        front: Inbox[FrontMessage],
         links: PeerLinks,
         newest: NewestView,
         checkpointer: Inbox[PagesMessage],
@@ -132,12 +137,14 @@ class RaftActor:
         self._inbox = inbox
         self._log_store = log_store
         self._state_machine = state_machine
+        self._locks = locks
+        self._front = front
         self._links = links
         self.membership = core.membership
         links.update(self.membership)
         self.known_members: AsyncValue[KnownMembers] = AsyncValue(self._known_members())
         self._newest = newest
-        self._proposers: dict[ProposalId, Reply[Outcome]] = {}
+        self._proposers: dict[ProposalId, Reply[Outcome | TurnedAway]] = {}
         self._readers: dict[int, list[Reply[ReadView]]] = {}
         self._streams: dict[NodeId, Refuse] = {}
         self._next_token = 1
@@ -162,7 +169,8 @@ class RaftActor:
         self._unsent: list[ApplyEntries | OpenViews | RefuseViews] = []
         self._is_disk_full = False
         self._operators = OperatorAsks(core.status().node_id)
-        self._precedence = Precedence(core.status().node_id, links.post)
+        self._admitting: Term | None = None
+        """The term of the `AdmitProposals` in the running step."""
         self.leader_changes = 0
         self.leader: AsyncValue[LeaderChange | None] = AsyncValue(None)
         self.removed = trio.Event()
@@ -196,11 +204,10 @@ class RaftActor:
     def _step(self, batch: list[RaftMessage]) -> bool:
         """Returns whether the core has more committed entries to deliver."""
         abandoned: list[ProposalId] = []
-        events_ = self._precedence.admitted(self._events(batch, abandoned))
+        events_ = self._events(batch, abandoned)
         # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
         clock_ms = None if self._clock is None else 1_000 * self._clock()
         effects = self._core.step(events_, clock_ms, self._now_ms)
-        self._precedence.grant(lambda: self._core.status().last_index)
         if abandoned:
             self._answer_abandoned(abandoned, effects)
         self._carry_out(effects)
@@ -253,8 +260,11 @@ class RaftActor:
                 case CheckpointDone(index):
                     self._checkpoint = message
                     steps.append(events.SnapshotTaken(index))
-                case events.Compacted() | events.PeerIntroduced():
+                case events.Compacted():
                     steps.append(message)
+                case events.PeerIntroduced():
+                    steps.append(message)
+                    self._locks.post(message)
                 case events.SnapshotLoaded() | events.SnapshotStored() | events.SnapshotInstalled():
                     steps.append(message)
                 case Applied():
@@ -263,11 +273,16 @@ class RaftActor:
                     steps.extend(self._tick(abandoned))
                 case LinkBroken(peer):
                     steps.append(events.PeerUnreachable(peer))
-                    self._precedence.lost(peer)
-                case PrecedenceAsk() | PrecedenceFromPeer() | ClaimAsk() | ClaimFromPeer():
-                    self._precedence.take(message)
+                    self._locks.post(message)
+                    self._front.post(message)
+                case AdmitProposals(term, offered):
+                    self._admitting = term
+                    steps.append(events.Admit(term, offered))
+                case ProposalTurnedAway(turned_away):
+                    steps[:0] = self._turned_away(turned_away)  # first, so that this step cannot send it
                 case AbandonProposal(id_):
-                    abandoned.extend(self._abandon(id_))
+                    if id_ in self._proposers:
+                        abandoned.append(id_)
                 case RaftStatusAsk(reply):
                     reply.answer(self._core.status())
                 case TransferAsk() | ChangeAsk():
@@ -297,17 +312,17 @@ class RaftActor:
             self._unsent.append(RefuseViews(_disk_full()))
         return [events.TransferLeadership(None)] if is_full else []
 
-    def _abandon(self, id_: ProposalId) -> Iterator[ProposalId]:
-        """Yield the proposal if the core must cancel it. A proposal that is still held back is withdrawn instead."""
-        if self._precedence.withdraw(id_):
-            self._proposers.pop(id_).answer(Conflicted(b""))  # It never reached a log.
-        elif id_ in self._proposers:
-            yield id_
+    def _turned_away(self, message: TurnedAway) -> list[events.Event]:
+        """Answer the proposer, and stop repeating its proposal."""
+        reply = self._proposers.pop(message.proposal, None)
+        if reply is None:
+            return []
+        reply.answer(TurnedAway(message.proposal, message.locks, not self._core.has_sent(message.proposal)))
+        return [events.CancelProposal(message.proposal)]
 
     def _tick(self, abandoned: list[ProposalId]) -> list[events.Event]:
         self._tick_waits = False
         self._calm_ticks += 1
-        self._precedence.tick()
         steps: list[events.Event] = [events.Tick(), *self._forget_abandoned_reads()]
         if self._is_time_to_give_up():
             abandoned.extend(id_ for id_ in self._proposers if id_ in self._aged)
@@ -378,6 +393,11 @@ class RaftActor:
             self._reject(rejected)
         if effects.leader_change is not None:
             self._announce(effects.leader_change)
+        if self._admitting is not None:
+            self._locks.post(Appended(self._admitting, effects.admitted, self._core.last_index))
+            self._admitting = None
+        if effects.offered:
+            self._locks.post(OfferProposals(effects.offered))
         self._operators.carry_out(effects)
         if effects.removed and not self.removed.is_set():
             log.error("this node was removed from the cluster", node=self._core.status().node_id)
@@ -423,7 +443,7 @@ class RaftActor:
     def _hand_over(self, effects: Effects) -> None:
         """Queue committed entries and reads for state_machine, with the replies that it will answer."""
         if effects.committed:
-            replies: dict[LogIndex, Reply[Outcome]] = {}
+            replies: dict[LogIndex, Reply[Outcome | TurnedAway]] = {}
             if self._proposers:
                 for entry in effects.committed:
                     reply = self._proposers.pop(entry.proposal_id, None)
@@ -492,7 +512,9 @@ class RaftActor:
         )
 
     def _announce(self, change: LeaderChange) -> None:
-        self._precedence.follow(change.leader)
+        news = NewLeader(change.term, change.leader, self._core.last_index, tuple(self.membership.voters))
+        self._locks.post(news)
+        self._front.post(news)
         if change.leader is not None:
             self.leader_changes += 1
         log.info("leader", term=change.term, leader=change.leader, role=change.role.value)

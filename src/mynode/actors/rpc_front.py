@@ -1,31 +1,71 @@
-"""rpc_front: starts and ends session actors, and routes requests to them. It does not depend on gRPC."""
+"""rpc_front: owns the sessions of all connections, and decides which of two ways each statement takes.
+
+    requests ─► rpc_front ─┬─ short: its steps run here, in a batch with those of other sessions ─► reply
+                           └─ alone: the session is handed to its own task, and comes back afterwards ─► reply
+
+Waking a task costs as much as a short statement does. So this actor takes all waiting requests at once, and runs the
+short ones (`session.short_statements`) until each needs a view, a lock or the batcher; then they share one request. A
+short statement that cannot finish that way, or must end early, starts again alone.
+"""
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from math import inf
 from typing import Protocol, TypeAlias, assert_never
 
+import structlog
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.connection import FrontConnection
-from mynode.actors.mailbox import Inbox
-from mynode.actors.protocol import Connection, Disconnect, FrontMessage, Submit
-from mynode.actors.sql_session import SqlSessionActor
+from mynode.actors.connection import Connection, FrontConnection
+from mynode.actors.mailbox import Forwarded, Inbox
+from mynode.actors.open_session import Interruption, OpenSession, Reason
+from mynode.actors.protocol import (
+    FRONT_REQUESTS,
+    Disconnect,
+    FrontMessage,
+    LinkBroken,
+    NewLeader,
+    RunAlone,
+    SessionBack,
+    Submit,
+    WakeSession,
+    WakeUp,
+)
+from mynode.actors.short_waits import ShortWaits
+from mynode.actors.sql_session import Services, run_session
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
-from mynode.base.ids import SessionId
+from mynode.base.ids import NodeId, SessionId
+from mynode.base.invariant import without_message
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
+from mynode.base.sql_errors import InFailedTransactionError
 from mynode.relation.roles import ALWAYS, SUPERUSER, Roles
-from mynode.session.api import CancelRequest, CloseRequest, KnownMembers, SessionRequest, StatementRequest
+from mynode.session.api import (
+    CancelRequest,
+    CloseRequest,
+    KnownMembers,
+    SessionRequest,
+    StatementReply,
+    StatementRequest,
+)
+from mynode.session.batch_messages import BatchAnswers
+from mynode.session.effects import Answer, OpenFreshView, OpenView
+from mynode.session.short import NeedsSessionError, SharedReads
+from mynode.session.short_statements import ShortSteps
+from mynode.session.statistics import StatementCounts
+
+log = structlog.get_logger(__name__)
 
 
 class MakeSession(Protocol):
-    """Creates the actor of a new session, without starting it."""
+    """Creates a new session."""
 
-    def __call__(
-        self, session_id: SessionId, inbox: Inbox[StatementRequest], connection: Connection
-    ) -> SqlSessionActor:
-        """Create an actor that replies on `connection`."""
+    def __call__(self, session_id: SessionId, connection: Connection, wake: Callable[[], None]) -> OpenSession:
+        """Create a session that replies on `connection`. For `wake`, see `OpenSession`."""
         ...
 
 
@@ -37,25 +77,66 @@ async def no_roles(_: bool) -> Roles:
     return {role.name: role for role in ALWAYS}
 
 
+@dataclass(slots=True, eq=False)
+class _Slot:
+    """The place of one session.
+
+    Attributes:
+        session: None while its task has it.
+        task: the inbox of that task.
+        wake: makes the front look at the session's deadlines.
+        waiting: its statements that have not begun.
+        newest: the sequence number of the last statement that has begun. If it is running, `short` or `alone` is set.
+        unwanted: the statements that were cancelled before they began. A pipeline is cancelled in ascending order.
+        is_closed: whether it ends as soon as no statement runs.
+    """
+
+    id: SessionId
+    connection: Connection
+    task: Inbox[RunAlone]
+    wake: Callable[[], None]
+    session: OpenSession | None
+    waiting: deque[StatementRequest] = field(default_factory=deque)
+    newest: int = 0
+    short: ShortStatement | None = None
+    alone: Interruption | None = None
+    unwanted: range = range(1)
+    is_closed: bool = False
+
+
+@dataclass(slots=True, eq=False)
+class ShortStatement:
+    """A short statement that has begun."""
+
+    slot: _Slot
+    session: OpenSession
+    request: StatementRequest
+    counts: StatementCounts
+    steps: ShortSteps
+
+
 class RpcFrontActor:
-    """Owns the open sessions of all connections.
+    """A session opens with its first statement, and ends with a `CloseRequest` or with its connection.
 
-    A session opens with its first statement, and ends with a `CloseRequest` or with its connection. The same session id
-    on two connections means two sessions here, although the replicated outcome table treats them as one.
+    The same session id on two connections means two sessions here, although the replicated outcome table treats them as
+    one. A pipelined statement, sent before the previous one was answered, runs only if the previous one succeeded.
 
-    Requests for an open session go there directly from the connection, which saves most statements a task switch. A
-    request that opens a session must wait for this actor, since only it can start tasks; later ones wait behind it.
+    Args:
+        refusal: returns an error if clients should use other nodes. Sessions in a transaction may finish it.
+        has_batcher: whether a node's release of MyNode has a batcher.
 
-    Invariants: at most `MAX_SESSIONS` session tasks run. `_waiting` counts the `Submit` messages that are not routed
-    yet; while there are any, no request overtakes them.
+    Invariants: there are at most `MAX_SESSIONS` slots. A session runs one statement at a time, and each statement gets
+    exactly one final reply.
     """
 
     def __init__(
         self,
         *,
-        inbox: Inbox[FrontMessage],
+        services: Services,
+        waits: ShortWaits[ShortStatement],
         make_session: MakeSession,
         is_ready: Callable[[], bool],
+        has_batcher: Callable[[NodeId], bool],
         members: AsyncValue[KnownMembers],
         refusal: Callable[[], MyNodeError | None] = lambda: None,
         load_roles: LoadRoles = no_roles,
@@ -63,25 +144,31 @@ class RpcFrontActor:
     ) -> None:
         self._load_roles = load_roles
         self._user_id = user_id
-        self._inbox = inbox
+        self._services = services
+        self._inbox = services.front
+        self._alarms = services.alarms
+        self._waits = waits
         self._members = members
         self._followers: set[Connection] = set()
         self._make_session = make_session
         self._is_ready = is_ready
+        self._has_batcher = has_batcher
         self._refusal = refusal
-        """Returns an error if clients should use other nodes. Sessions in a transaction may finish it."""
-        self._gone: list[Connection] = []
-        self._sessions: dict[Connection, dict[SessionId, SqlSessionActor]] = {}
-        self._waiting = 0
-        self._running = 0
+        self._slots: dict[Connection, dict[SessionId, _Slot]] = {}
+        self._startable: list[_Slot] = []
+        """Slots that may have become able to begin a statement."""
+        self._shared: SharedReads = {}
+        self._count = 0
         self._idle = trio.Event()
         self._draining = False
         self._stopping = False
 
+    # --- for transports and the node ----------------------------------------------------------------------------------
+
     @property
     def session_count(self) -> int:
-        """The number of running sessions."""
-        return self._running
+        """The number of open sessions."""
+        return self._count
 
     async def roles(self, *, fresh: bool) -> Roles:
         """See `SessionPort.roles`."""
@@ -106,27 +193,12 @@ class RpcFrontActor:
             connection.tell(self._members.value)
         return connection
 
-    async def _tell_members(self) -> None:
-        async for members in self._members.eventual_values():
-            for connection in self._followers:
-                connection.tell(members)
+    def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
+        return () if len(self._inbox) < FRONT_REQUESTS and self._inbox.post(Submit(connection, requests)) else requests
 
-    async def run(self) -> None:
-        """Run the actor until it is cancelled."""
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._tell_members)
-            while True:
-                for message in await self._inbox.drain():
-                    match message:
-                        case Submit(connection, requests):
-                            self._waiting -= 1
-                            for request in requests:
-                                self._route(connection, request, nursery)
-                        case Disconnect():
-                            continue
-                        case _:
-                            assert_never(message)
-                self._disconnect_gone()
+    def _closed(self, connection: Connection) -> None:
+        self._followers.discard(connection)
+        self._inbox.post(Disconnect(connection))
 
     async def drain(self) -> None:
         """Accept no new work, and return when all sessions have ended.
@@ -135,104 +207,257 @@ class RpcFrontActor:
         are refused, so that clients send them to another node.
         """
         self._draining = True
-        for sessions in self._sessions.values():
-            for session in sessions.values():
-                session.drain()
         await self._all_ended()
 
     async def stop(self) -> None:
         """Refuse new requests, cancel running statements, and return when each has its final reply in the queue."""
         self._stopping = True
-        for connection, sessions in self._sessions.items():
-            for session in sessions.values():
-                for request in session.stop():
-                    connection.refuse(request, ShuttingDownError.of_node())
         await self._all_ended()
-        for connection in self._sessions:
+        for connection in self._slots:
             connection.shut()
 
     async def _all_ended(self) -> None:
-        while self._running:
+        if self._idle.is_set():
             self._idle = trio.Event()
+        if self._inbox.post(WakeUp()):
             await self._idle.wait()
 
-    # --- routing -----------------------------------------------------------------------------------------------------
+    # --- the loop -----------------------------------------------------------------------------------------------------
 
-    def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
-        sessions = self._sessions.get(connection, {})
-        is_usual = not (self._waiting or self._draining or self._stopping) and self._refusal() is None
-        for routed, request in enumerate(requests):
-            session = sessions.get(request.session_id)
-            if is_usual and session is not None and type(request) is StatementRequest and session.submit(request):
-                continue
-            if self._waiting or session is None:
-                rest = requests[routed:]
-                if not self._inbox.post(Submit(connection, tuple(rest))):
-                    return rest
-                self._waiting += 1
-                break
-            self._route(connection, request)
-        return ()
+    async def run(self) -> None:
+        """Run the actor until it is cancelled."""
+        waits = self._waits
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._tell_members)
+            try:
+                while True:
+                    for message in await self._inbox.drain():
+                        self._handle(message, nursery)
+                    while waits.ready or self._startable:
+                        await self._work()
+                        waits.flush()
+                    self._shared.clear()
+                    self._alarms.set(self._wake_up, waits.deadline)
+                    if not self._count and (self._draining or self._stopping):
+                        self._idle.set()
+            finally:
+                self._inbox.close()
+                self._alarms.clear(self._wake_up)
+                for slot in self._all_slots():
+                    self._alarms.clear(slot.wake)
 
-    def _route(self, connection: Connection, request: SessionRequest, nursery: trio.Nursery | None = None) -> None:
-        """Route one request to its session. With a nursery, it may open the session."""
-        session = self._sessions.get(connection, {}).get(request.session_id)
+    async def _tell_members(self) -> None:
+        async for members in self._members.eventual_values():
+            for connection in self._followers:
+                connection.tell(members)
+
+    def _wake_up(self) -> None:
+        self._inbox.post(WakeUp())
+
+    def _all_slots(self) -> list[_Slot]:
+        return [slot for slots in self._slots.values() for slot in slots.values()]
+
+    def _handle(self, message: FrontMessage, nursery: trio.Nursery) -> None:
+        match message:
+            case Submit(connection, requests):
+                for request in requests:
+                    self._route(connection, request, nursery)
+            case Forwarded(subject=list() as statements):
+                answer = message.outcome()
+                self._waits.ready += [(statement, answer) for statement in statements]
+            case BatchAnswers():
+                self._waits.answered(message)
+            case SessionBack(session, _Slot() as slot):
+                slot.session, slot.alone = session, None
+                self._startable.append(slot)
+            case WakeSession(connection, session_id):
+                if (woken := self._slots.get(connection, {}).get(session_id)) is not None:
+                    self._look_at_deadlines(woken)
+            case Disconnect(connection):
+                for gone in self._slots.pop(connection, {}).values():
+                    self._close(gone, _busy("the session is closed"))
+            case NewLeader(term, leader):
+                self._waits.follow(None if leader is None or not self._has_batcher(leader) else (leader, term))
+            case LinkBroken(peer):
+                self._waits.link_broke(peer)
+            case WakeUp() | Forwarded() | SessionBack():
+                self._waits.give_up(trio.current_time())
+                for each in self._all_slots() if self._draining or self._stopping else ():
+                    if self._stopping:
+                        self._close(each, ShuttingDownError.of_node())
+                    self._startable.append(each)
+            case _:
+                assert_never(message)
+
+    async def _work(self) -> None:
+        """Continue the short statements that have their answers, then begin new statements."""
+        is_busy = self._services.turns.is_busy
+        ready, self._waits.ready = self._waits.ready, []
+        for statement, answer in ready:
+            if is_busy():
+                await trio.lowlevel.checkpoint()
+            if statement.slot.short is statement:
+                if type(statement.session.effect) is OpenFreshView:
+                    statement.session.took_view(trio.current_time())
+                self._continue(statement, answer)
+        startable, self._startable = self._startable, []
+        refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
+        for slot in startable:
+            if is_busy():
+                await trio.lowlevel.checkpoint()
+            if slot.session is not None and slot.short is None:
+                self._start_next(slot, slot.session, refusal)
+
+    # --- sessions -----------------------------------------------------------------------------------------------------
+
+    def _route(self, connection: Connection, request: SessionRequest, nursery: trio.Nursery) -> None:
+        slot = self._slots.get(connection, {}).get(request.session_id)
         match request:
             case StatementRequest():
-                is_leaving = self._draining and (session is None or not session.is_in_transaction)
-                if self._stopping or is_leaving:
+                if self._stopping or (slot is None and self._draining):
                     connection.refuse(request, ShuttingDownError.of_node())
-                    return
-                refusal = self._refusal()
-                if refusal is not None and (session is None or not session.is_in_transaction):
-                    connection.refuse(request, refusal)
-                    return
-                if session is None and nursery is not None:
-                    if self._running >= MAX_SESSIONS:
-                        connection.refuse(request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
-                        return
-                    session = self._open(nursery, connection, request.session_id)
-                if session is None or not session.submit(request):
+                elif slot is None and self._count >= MAX_SESSIONS:
+                    connection.refuse(request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
+                elif slot is not None and len(slot.waiting) >= SESSION_INBOX:
                     connection.refuse(request, _busy("the session has too many statements waiting"))
+                else:
+                    slot = slot or self._open(nursery, connection, request.session_id)
+                    slot.waiting.append(request)
+                    self._startable.append(slot)
             case CancelRequest(sequence=sequence):
-                if session is not None:
-                    session.cancel(sequence)
+                if slot is not None and sequence == slot.newest:
+                    self._interrupt(slot, Reason.CANCEL)
+                elif slot is not None and sequence > slot.newest:
+                    unwanted = slot.unwanted
+                    slot.unwanted = range(unwanted.start if sequence == unwanted.stop else sequence, sequence + 1)
             case CloseRequest(session_id):
-                if session is not None:
-                    del self._sessions[connection][session_id]
-                    for waiting in session.stop():
-                        connection.refuse(waiting, _busy("the session is closed"))
+                if slot is not None:
+                    del self._slots[connection][session_id]
+                    self._close(slot, _busy("the session is closed"))
             case _:
                 assert_never(request)
 
-    def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> SqlSessionActor:
-        inbox: Inbox[StatementRequest] = Inbox(SESSION_INBOX)
-        session = self._make_session(session_id, inbox, connection)
-        self._sessions.setdefault(connection, {})[session_id] = session
-        self._running += 1
-        nursery.start_soon(self._run_session, session.run)
-        return session
+    def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> _Slot:
+        post = self._inbox.post
 
-    async def _run_session(self, run: Callable[[], Awaitable[None]]) -> None:
+        def wake() -> None:
+            post(WakeSession(connection, session_id))
+
+        session = self._make_session(session_id, connection, wake)
+        slot = _Slot(session_id, connection, Inbox(1), wake, session)
+        session.session.observed(
+            lambda: trio.current_time() - session.started,
+            partial(
+                trio.lowlevel.current_trio_token().run_sync_soon,
+                lambda: post(Submit(connection, (CancelRequest(session_id, slot.newest),))),
+            ),
+        )
+        self._slots.setdefault(connection, {})[session_id] = slot
+        self._count += 1
+        nursery.start_soon(run_session, slot.task, self._services)
+        return slot
+
+    def _close(self, slot: _Slot, why: MyNodeError) -> None:
+        """Refuse the session's waiting statements, and end it once its running statement has its reply."""
+        while slot.waiting:
+            slot.connection.refuse(slot.waiting.popleft(), why)
+        slot.is_closed = True
+        self._interrupt(slot, Reason.STOP)
+        self._startable.append(slot)
+
+    def _end(self, slot: _Slot, session: OpenSession) -> None:
+        slots = self._slots.get(slot.connection, {})
+        if slots.get(slot.id) is slot:
+            del slots[slot.id]
+        slot.session = None
+        slot.task.close()
+        self._alarms.clear(slot.wake)
+        self._count -= 1
+        session.close()
+
+    def _look_at_deadlines(self, slot: _Slot) -> None:
+        now = trio.current_time()
+        if slot.short is not None:
+            if now >= slot.short.session.deadline(slot.short.request):
+                self._interrupt(slot, Reason.TIME)
+        elif slot.session is not None:
+            slot.session.release_idle(now)
+            self._startable.append(slot)
+
+    def _interrupt(self, slot: _Slot, reason: Reason) -> None:
+        """End the running statement early, if there is one. Only one that runs alone can tell its client why."""
+        if slot.short is not None:
+            self._continue(slot.short, NeedsSessionError("the statement must end early"))
+        if slot.alone is not None:
+            slot.alone.request(reason)
+
+    # --- statements ---------------------------------------------------------------------------------------------------
+
+    def _start_next(self, slot: _Slot, session: OpenSession, refusal: MyNodeError | None) -> None:
+        """Begin the next statement of an idle session, or let it rest."""
+        if slot.waiting:
+            request = slot.waiting.popleft()
+            if refusal is not None and not session.is_in_transaction:
+                slot.connection.refuse(request, refusal)
+            elif request.runs_ahead and session.succeeded != request.sequence - 1:
+                slot.connection.refuse(request, InFailedTransactionError("the statement before it failed"))
+            else:
+                self._start(slot, session, request)
+                return
+            self._startable.append(slot)
+        elif slot.is_closed or (self._draining and not session.is_in_transaction):
+            self._end(slot, session)
+        elif (deadline := session.idle_until()) < inf:
+            self._alarms.set(slot.wake, deadline)
+        else:
+            self._alarms.clear(slot.wake)
+
+    def _start(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
+        slot.newest = request.sequence
+        session.begin(trio.current_time())
+        is_unwanted = request.sequence in slot.unwanted
+        counts = None if is_unwanted or slot.connection.overflow else session.session.if_short(request)
+        if counts is None:
+            self._hand_over(slot, session, request)
+            if is_unwanted:
+                self._interrupt(slot, Reason.CANCEL)
+            return
+        steps = session.session.run_short(request, counts, self._shared)
+        statement = slot.short = ShortStatement(slot, session, request, counts, steps)
+        self._continue(statement, None)
+        if slot.short is statement:
+            self._alarms.set(slot.wake, session.deadline(request))
+
+    def _hand_over(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
+        slot.session, slot.alone = None, Interruption()
+        self._alarms.clear(slot.wake)
+        slot.task.post(RunAlone(session, request, slot.alone, slot))
+
+    def _continue(self, statement: ShortStatement, answer: Answer) -> None:
+        """Run a short statement to its next wait, or to its end. An error as the answer is raised in its steps."""
+        steps, session, slot = statement.steps, statement.session, statement.slot
+        reply: StatementReply | None = None
         try:
-            await run()
-        finally:
-            self._running -= 1
-            if not self._running:
-                self._idle.set()
-
-    def _closed(self, connection: Connection) -> None:
-        """A connection has ended. If the inbox is full, the actor wakes anyway and finds the connection in the list."""
-        self._followers.discard(connection)
-        self._gone.append(connection)
-        self._inbox.post(Disconnect())
-
-    def _disconnect_gone(self) -> None:
-        """Stop the sessions of ended connections, after all waiting requests are routed, as those may open sessions."""
-        gone, self._gone = self._gone, []
-        for connection in gone:
-            for session in self._sessions.pop(connection, {}).values():
-                session.stop()
+            effect = steps.throw(answer) if isinstance(answer, MyNodeError) else steps.send(answer)
+            while type(effect) is OpenView and (view := self._services.access.newest_view).version >= effect.at_least:
+                effect = steps.send(view)
+        except StopIteration as stop:
+            reply = stop.value
+        except Exception as error:  # If it comes again when the statement runs alone, the client gets it.
+            log.error("internal error", sql=statement.counts.text, exception=without_message(error))
+        else:
+            session.effect = effect
+            session.send_releases()
+            self._waits.begin(statement, effect)
+            return
+        slot.short = None
+        if reply is None:
+            self._hand_over(slot, session, statement.request)
+            return
+        session.note_end(reply)
+        session.end(trio.current_time(), statement.counts)
+        slot.connection.post(reply)
+        self._startable.append(slot)
 
 
 def _busy(why: str) -> NodeBusyError:

@@ -1,4 +1,4 @@
-"""Access to the replicated state, for the actors that run SQL: read views, and proposals to change it."""
+"""Access to the replicated state, for the actors that run SQL: read views, locks, and proposals to change it."""
 
 from __future__ import annotations
 
@@ -16,30 +16,28 @@ from mynode.actors.newest_view import NewestView
 from mynode.actors.protocol import (
     RAFT_RESERVED,
     AbandonProposal,
-    ClaimAsk,
+    LockAsk,
+    LocksMessage,
     OpenViews,
-    PrecedenceAsk,
     ProposeAsk,
     RaftMessage,
     ReadAsk,
     StateMessage,
+    Unlock,
 )
 from mynode.base.errors import NodeBusyError, OperationRefusedError
-from mynode.base.ids import LogIndex, ProposalId, Version
+from mynode.base.ids import ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
 from mynode.base.versions import PARTS_FORMAT
 from mynode.machine.commands import Command, PartCommand, encode_command
 from mynode.machine.outcomes import Outcome
-from mynode.mvcc.keyspace import Areas
 from mynode.mvcc.view import ReadView
-from mynode.session.claims_api import ClaimRequest, ClaimResponse
-from mynode.session.effects import HeadStart
+from mynode.transactions.effects import Lock
+from mynode.transactions.lock_messages import Busy, Release, TurnedAway
 
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
 """A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
-CLAIM_REPEATED_S: Final = 1.0
-"""An unanswered claim is sent again after this time."""
 HURRY_INTERVAL_S: Final = 0.25
 """A node that waits for entries asks for a read index this often. That tells a busy leader to send them at once."""
 
@@ -57,13 +55,14 @@ class ProposalIds:
 
 
 class StateAccess:
-    """Sends requests to raft and state_machine; shared by all sessions of a node."""
+    """Sends requests to raft, locks and state_machine; shared by all sessions of a node."""
 
     def __init__(
         self,
         *,
         raft: Inbox[RaftMessage],
         state_machine: Inbox[StateMessage],
+        locks: Inbox[LocksMessage],
         newest: NewestView,
         proposal_ids: ProposalIds,
         measures: Measures,
@@ -72,6 +71,7 @@ class StateAccess:
     ) -> None:
         """`all_read` says whether all members can read a given log format (`base.versions`)."""
         self._raft = raft
+        self._locks = locks
         self._newest = newest
         self._state_machine = state_machine
         self._proposal_ids = proposal_ids
@@ -89,67 +89,44 @@ class StateAccess:
         """The newest view of this node, once it has applied `at_least`."""
         if (view := self._newest.at_least(at_least)) is not None:
             return view
-        if trio.current_time() - self._hurried_s > HURRY_INTERVAL_S:
-            self._hurried_s = trio.current_time()
-            self._raft.post(ReadAsk(Reply()), leave=RAFT_RESERVED)
+        self._hurry()
         local: Reply[ReadView] = Reply()
         await self._state_machine.send(OpenViews(at_least, (local,)))
         return await local.wait()
 
+    def ask_view(self, at_least: Version, reply: Reply[ReadView]) -> None:
+        """Like `open_view`, for a version that is not applied yet. The caller waits for the reply."""
+        self._hurry()
+        if not self._state_machine.post(OpenViews(at_least, (reply,))):
+            reply.answer(_busy())
+
+    def _hurry(self) -> None:
+        if trio.current_time() - self._hurried_s > HURRY_INTERVAL_S:
+            self._hurried_s = trio.current_time()
+            self._raft.post(ReadAsk(Reply()), leave=RAFT_RESERVED)
+
     async def open_fresh_view(self) -> ReadView:
         """A view that includes every write acknowledged so far on any node."""
-        return await self.ask_fresh_view().wait()
-
-    def ask_fresh_view(self) -> Reply[ReadView]:
-        """Like `open_fresh_view`, but the caller waits for the reply."""
         fresh: Reply[ReadView] = Reply()
-        self._ask_raft(ReadAsk(fresh))
-        return fresh
+        self.ask_fresh_view(fresh)
+        return await fresh.wait()
 
-    async def go_first(self, areas: Areas, patience_ms: int) -> HeadStart:
-        """Wait up to `patience_ms` for precedence in these areas, and open a view. The caller later calls `give_up`."""
-        proposal = self._proposal_ids.next()
-        reply: Reply[LogIndex] = Reply()
-        try:
-            with trio.move_on_after(patience_ms / 1000):
-                self._ask_raft(PrecedenceAsk(proposal, areas, reply))
-                return HeadStart(proposal, await self.open_view(await reply.wait()))
-            return HeadStart(proposal, await self.open_view(0))
-        except trio.Cancelled:
-            self._withdraw(proposal)
-            raise
+    def ask_fresh_view(self, reply: Reply[ReadView]) -> None:
+        """Like `open_fresh_view`, but the caller waits for the reply."""
+        self._ask_raft(ReadAsk(reply))
 
-    def give_up(self, head_start: HeadStart) -> None:
-        """End the precedence, if it has not ended."""
-        self._withdraw(head_start.proposal)
+    def ask_locks(self, lock: Lock, reply: Reply[ReadView | Busy]) -> None:
+        """Carry out this effect. A release of its locks withdraws the request."""
+        if not self._locks.post(LockAsk(lock, reply)):
+            reply.answer(_busy())
 
-    def _withdraw(self, proposal: ProposalId) -> None:
-        self._raft.post(PrecedenceAsk(proposal, frozenset(), None), leave=RAFT_RESERVED)
-
-    async def claim(self, request: ClaimRequest) -> ClaimResponse:
-        """Claim rows, and wait for them if the request says so. The caller later calls `give_back`."""
-        while True:
-            reply: Reply[ClaimResponse] = Reply()
-            self._ask_raft(ClaimAsk(request, reply))
-            with trio.move_on_after(CLAIM_REPEATED_S):  # A request or its response can be lost between nodes.
-                return await reply.wait()
-
-    def claimant(self) -> ProposalId:
-        """A new id for a transaction that claims rows."""
-        return self._proposal_ids.next()
-
-    def give_back(self, claimant: ProposalId) -> None:
-        """Release all rows that a transaction has claimed, and cancel its waiting claim."""
-        self._raft.post(ClaimAsk(ClaimRequest(claimant, ()), None), leave=RAFT_RESERVED)
+    def unlock(self, releases: list[tuple[Release, bool]]) -> None:
+        """Send the `HeldLocks.releases` of a session."""
+        self._locks.post(Unlock(releases))
 
     async def propose(
-        self,
-        command: Command,
-        outcome: Reply[Outcome],
-        deadline: float,
-        head_start: HeadStart | None = None,
-        trace: ProposalId | None = None,
-    ) -> Outcome:
+        self, command: Command, outcome: Reply[Outcome | TurnedAway], deadline: float, trace: ProposalId | None = None
+    ) -> Outcome | TurnedAway:
         """Propose a command and return its outcome.
 
         `outcome` is a new reply. Only its `interrupt`, or the deadline, can end the wait. Raft is then told to abandon
@@ -161,7 +138,7 @@ class StateAccess:
                 hint="Upgrade the other nodes, or split the transaction into smaller ones.",
             )
         began = trio.current_time()
-        id_ = trace or (self._proposal_ids.next() if head_start is None else head_start.proposal)
+        id_ = trace or self._proposal_ids.next()
         self._ask_raft(ProposeAsk(id_, encode_command(command), outcome))
         self._alarms.set(outcome.interrupt, deadline)
         await outcome.arrived(shield=True)
@@ -173,8 +150,12 @@ class StateAccess:
         self._commits.add(trio.current_time() - began)
         return outcome.take()
 
-    def _ask_raft(self, ask: ReadAsk | ProposeAsk | PrecedenceAsk | ClaimAsk) -> None:
+    def _ask_raft(self, ask: ReadAsk | ProposeAsk) -> None:
         if not self._raft.post(ask, leave=RAFT_RESERVED):
-            raise NodeBusyError(
-                "the node is stopping, or has too many requests waiting", hint="Send the statement again later."
-            )
+            raise _busy()
+
+
+def _busy() -> NodeBusyError:
+    return NodeBusyError(
+        "the node is stopping, or has too many requests waiting", hint="Send the statement again later."
+    )

@@ -32,6 +32,7 @@ from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry
 from mynode.session.listeners import Listeners
 from mynode.session.tracing import Point
+from mynode.transactions.lock_messages import TurnedAway
 
 log = structlog.get_logger(__name__)
 
@@ -63,7 +64,7 @@ class StateMachineActor:
         self._raft = raft
         self._unhandled: deque[StateMessage] = deque()
         self._waiting: list[tuple[LogIndex, Reply[ReadView]]] = []
-        self._proposers: dict[LogIndex, Reply[Outcome]] = {}
+        self._proposers: dict[LogIndex, Reply[Outcome | TurnedAway]] = {}
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
@@ -105,7 +106,7 @@ class StateMachineActor:
             case _:
                 assert_never(message)
 
-    async def _apply(self, entries: tuple[Entry, ...], replies: Mapping[LogIndex, Reply[Outcome]]) -> None:
+    async def _apply(self, entries: tuple[Entry, ...], replies: Mapping[LogIndex, Reply[Outcome | TurnedAway]]) -> None:
         self._proposers.update(replies)
         for start in range(0, len(entries), APPLY_SLICE_ENTRIES):
             if start:

@@ -100,51 +100,37 @@ INDEX_CHUNK_ROWS: Final = 4_000
 INDEX_RUN_BYTES: Final = 48 * MIB
 """Rows per batch if their entries are sorted first, and the memory for that; see `relation.sorted_run`."""
 
-# --- groups and the hot lane ----------------------------------------------------------------------------------------
+# --- batches and locks ----------------------------------------------------------------------------------------------
 SHORT_STATEMENT_CHARS: Final = 4 * KIB
+SHORT_PARAMETER_BYTES: Final = 64 * KIB
 SHORT_RESULT_BYTES: Final = 8 * KIB
-"""A statement with a longer text or a larger result does not take the shortcut (`session.short`)."""
-SHORT_TRANSACTION_READS: Final = 32
+SHORT_WRITES_BYTES: Final = 1 * MIB
+"""A statement with a longer text, larger parameters, a larger result or more writes runs alone (`session.short`)."""
+SHORT_TRANSACTION_READS: Final = 64
 SHORT_TRANSACTION_BYTES: Final = 8 * KIB
 """A transaction that has read more keys and ranges, or written more bytes, commits in an entry of its own."""
-MAX_GROUPS: Final = 256
-"""Groups that wait for a view or an outcome, even if their clients have given up. Further statements run alone."""
-LANE_STATEMENTS: Final = 128
-LANE_BATCH_READS: Final = 2_048
-LANE_BATCH_BYTES: Final = 1 * MIB
-LANE_BATCH_TURNS: Final = 50
-"""A batch is complete when it has this many statements, has read this many keys and ranges, has this many bytes of
-writes and results, or has run for this many turns (`pausing.TURN_S`). Further statements wait for the next batch."""
-LANE_STATEMENT_CHARS: Final = 16 * KIB
-"""The text of a statement in the lane."""
-LANE_STATEMENT_BYTES: Final = 1 * MIB
-LANE_STATEMENT_TURNS: Final = 50
-"""A statement that writes more, or runs longer, leaves the lane, so that it does not delay the others."""
-LANE_PARAMETER_BYTES: Final = 64 * KIB
-"""Texts and binary values in the parameters of a statement in the lane."""
-LANE_LOSSES: Final = 2
-"""After a batch has failed validation this often, it asks for precedence."""
-LANE_TRIES: Final = 5
-"""How often a batch is tried. Then its statements return to their sessions."""
-LANE_PATIENCE_MS: Final = 3_000
-"""How long a session waits for the lane, and the lane for the outcome of a batch."""
-PRECEDENCE_TICKS: Final = 40
-"""The longest time that other proposals wait for a transaction with precedence."""
-PRECEDENCE_REST_TICKS: Final = 2
-"""The pause between two such transactions, in which the others make progress."""
-PRECEDENCE_PATIENCE_MS: Final = 10_000
-LANE_PRECEDENCE_PATIENCE_MS: Final = 250
-"""How long a single statement, or a batch of the lane, waits for precedence before it runs without it."""
-MAX_CLAIMS_AT_ONCE: Final = 1_000
-"""Rows that one SELECT … FOR UPDATE can claim. If it finds more, it claims none, and others do not wait for it."""
-MAX_CLAIMED_ROWS: Final = 100_000
-"""Rows that all transactions of the cluster together can have claimed."""
-CLAIMS_TOLD: Final = 1_000
-"""The number of claimed rows that the leader reports to a transaction with SKIP LOCKED."""
-CLAIM_TICKS: Final = 1_200
-"""How long a claim lasts at most."""
-MAX_HELD_BYTES: Final = 16 * MIB
-"""Commands that wait for a transaction with precedence. If there are more, it loses precedence."""
+BATCH_JOBS: Final = 128
+BATCH_READS: Final = 2_048
+BATCH_BYTES: Final = 1 * MIB
+"""A batch is full when it has this many jobs, has read this many keys and ranges, or has this many bytes of writes and
+results. Further jobs wait for the next batch."""
+BATCH_TRIES: Final = 3
+"""How often a job is part of a batch that loses a conflict before it runs alone."""
+BATCH_PATIENCE_S: Final = 3
+"""How long a node waits for the batcher's answer. Then it settles the statement itself."""
+BATCH_CONTEXTS: Final = 256
+"""For how many combinations of a user and settings the batcher keeps their decoded form."""
+OPTIMISTIC_WRITES: Final = 256
+"""A statement outside a transaction that writes more keys acquires its locks before it is proposed."""
+MAX_ROW_LOCKS: Final = 200_000
+"""A transaction that needs more locks on rows and unique keys locks their whole tables instead."""
+LOCKS_PER_REQUEST: Final = 2_048
+LOCK_REQUEST_BYTES: Final = 256 * KIB
+"""More locks are requested in several messages, so that the leader can do other work in between."""
+MAX_DECLARED_BYTES: Final = 8 * MIB
+"""The row locks that one node can declare to a new leader."""
+BUSY_KEYS_TOLD: Final = 500
+"""The number of locked keys that the leader reports for SKIP LOCKED, or when it turns a proposal away."""
 
 # --- sessions and the gRPC front ------------------------------------------------------------------------------------
 MAX_SESSIONS: Final = 4_096
@@ -295,12 +281,13 @@ invariant(
     MAX_READ_SET_BYTES + MAX_STORED_RESULT_BYTES < MAX_TRANSACTION_BYTES,
     "a read set and a result fit a transaction",
 )
-invariant(LANE_BATCH_READS < MAX_READ_SET_ITEMS, "the reads of a batch of small statements stay precise")
+invariant(BATCH_READS < MAX_READ_SET_ITEMS, "the reads of a batch of small statements stay precise")
 invariant(
-    LANE_BATCH_BYTES + LANE_STATEMENT_BYTES + MAX_READ_SET_BYTES + LANE_STATEMENTS * 64 < MAX_TRANSACTION_BYTES,
+    BATCH_BYTES + SHORT_WRITES_BYTES + SHORT_RESULT_BYTES + MAX_READ_SET_BYTES + BATCH_JOBS * 64
+    < MAX_TRANSACTION_BYTES,
     "a batch fits a transaction",
 )
-invariant(PRECEDENCE_TICKS * TICK_MS < LANE_PATIENCE_MS, "a batch that waits for a transaction is not given up")
+invariant(MAX_DECLARED_BYTES < MAX_REQUEST_FRAME_BYTES, "a declaration of locks fits a frame")
 invariant(MAX_STATEMENT_BYTES < MAX_REQUEST_FRAME_BYTES, "a statement fits a frame")
 invariant(4 * MAX_REQUEST_FRAME_BYTES < MAX_KEPT_BYTES, "a few clients may send their largest frames at once")
 invariant(

@@ -409,15 +409,15 @@ class InFailedTransactionError(SqlError):
     sqlstate = "25P02"
 
 
-class DeadlockError(SqlError):
-    """Transactions are waiting for each other's rows; this one was chosen to fail."""
+class DeadlockError(SerializationFailureError):
+    """Transactions are waiting for each other's locks; this one was chosen to fail. Run it again, too."""
 
     sqlstate = "40P01"
     deterministic = False
 
 
 class LockNotAvailableError(SqlError):
-    """Another transaction has claimed a row, and NOWAIT or `lock_timeout` ended the wait."""
+    """Another transaction holds a lock, and NOWAIT or `lock_timeout` ended the wait."""
 
     sqlstate = "55P03"
     deterministic = False

@@ -25,13 +25,10 @@ DatabaseId: TypeAlias = int
 FIRST_DATABASE: Final[DatabaseId] = 0
 """The database that always exists."""
 
-AREA_BYTES: Final = 5
+TABLE_BYTES: Final = 5
 """Keys that have the same first 5 bytes are rows of one table, or entries of its indexes."""
 
-Areas: TypeAlias = frozenset[bytes]
-"""Parts of the key space, each given by the first `AREA_BYTES` of its keys, or by the first byte alone."""
 
-
-def is_within(key: bytes, areas: Areas) -> bool:
-    """Whether the key is in one of the areas."""
-    return key[:AREA_BYTES] in areas or key[:1] in areas
+def table_of(key: bytes) -> bytes:
+    """For the key of a row or an index entry: the prefix of its table's rows, which is also the key of its lock."""
+    return ROWS + key[1:TABLE_BYTES]

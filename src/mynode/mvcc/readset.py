@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import chain, islice, pairwise
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS
-from mynode.mvcc.keyspace import AREA_BYTES, Areas
+from mynode.base.pausing import pause_if_due
 
 KeyRange: TypeAlias = tuple[bytes, bytes | None]
 """low <= key < high; high None means to the end."""
 
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
+_PART_ITEMS: Final = 256
 
 
 @dataclass(slots=True)
@@ -28,6 +30,7 @@ class ReadSet:
         keys: a dict used as an ordered set, so that the encoding does not depend on hash seeds.
         ranges: in the order of reading; never empty, but they may overlap.
         present: keys that had a value. A deletion conflicts with them; an update does not.
+        is_exact: it has no bounds. Such a set never enters the log.
 
     Invariant: everything ever added is covered.
     """
@@ -35,6 +38,7 @@ class ReadSet:
     keys: dict[bytes, None] = field(default_factory=dict)
     ranges: list[KeyRange] = field(default_factory=list)
     present: dict[bytes, None] = field(default_factory=dict)
+    is_exact: bool = field(default=False, repr=False, compare=False)
     _size_bytes: int = field(default=0, init=False, repr=False, compare=False)
 
     def add_key(self, key: bytes) -> None:
@@ -67,6 +71,7 @@ class ReadSet:
     def add_all(self, other: ReadSet) -> None:
         """Add everything that another transaction has read."""
         for key in other.keys:
+            pause_if_due()
             self.add_key(key)
         for key in other.present:
             self.add_present(key)
@@ -76,20 +81,44 @@ class ReadSet:
     def __len__(self) -> int:
         return len(self.keys) + len(self.ranges) + len(self.present)
 
-    def areas(self) -> Areas:
-        """Where a write may conflict. Keys in `present` are left out, because deletions of such rows are rare."""
-        found = {key[:AREA_BYTES] for key in self.keys}
+    def starts(self) -> Iterator[bytes]:
+        """All keys, and the first key of each range."""
+        return chain(self.keys, self.present, (low for low, _ in self.ranges))
+
+    def in_parts(self) -> Iterator[ReadSet]:
+        """Sets that are quick to validate, and together cover this one."""
+        if len(self) <= _PART_ITEMS:
+            yield self
+            return
+        keys, ranges, present = iter(self.keys), iter(self.ranges), iter(self.present)
+        while part := ReadSet(
+            dict.fromkeys(islice(keys, _PART_ITEMS)),
+            list(islice(ranges, _PART_ITEMS)),
+            dict.fromkeys(islice(present, _PART_ITEMS)),
+        ):
+            yield part
+
+    def without(self, keys: Set[bytes]) -> ReadSet:
+        """The same set, with these keys cut out of it."""
+        rest, ordered = ReadSet(), sorted(keys)
+        rest.add_all(ReadSet({key: None for key in self.keys if key not in keys}, [], self.present))
         for low, high in self.ranges:
-            if high is not None and low[:AREA_BYTES] == high[:AREA_BYTES]:
-                found.add(low[:AREA_BYTES])
-            else:
-                last = 0xFF if high is None else high[0] - (len(high) == 1)
-                found.update(bytes((first,)) for first in range(low[0] if low else 0, last + 1))
-        return frozenset(found)
+            start, end = low, len(ordered) if high is None else bisect_left(ordered, high)
+            for key in ordered[bisect_left(ordered, low) : end]:
+                rest.add_range(start, key)
+                start = key + b"\0"
+            rest.add_range(start, high)
+        return rest
+
+    @staticmethod
+    def fit(sets: Sequence[ReadSet]) -> bool:
+        """Whether the union of these sets certainly stays within the bounds."""
+        size_bytes = sum([each._size_bytes for each in sets])
+        return size_bytes <= MAX_READ_SET_BYTES and sum(map(len, sets)) <= MAX_READ_SET_ITEMS
 
     def _grow(self, added_bytes: int) -> None:
         self._size_bytes += added_bytes + _ITEM_OVERHEAD_BYTES
-        if self._size_bytes > MAX_READ_SET_BYTES or len(self) > MAX_READ_SET_ITEMS:
+        if (self._size_bytes > MAX_READ_SET_BYTES or len(self) > MAX_READ_SET_ITEMS) and not self.is_exact:
             self._coarsen()
 
     def _coarsen(self) -> None:

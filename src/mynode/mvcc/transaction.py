@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Set
 from itertools import islice
 from typing import Any, TypeAlias
 
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
+from mynode.mvcc.locks import LockNotes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write, WriteSet
@@ -53,6 +54,8 @@ class Transaction:
     Attributes:
         view: the attribute is missing between `let_go_of_view` and `see`; the transaction can then only be proposed.
         version: the version of the view.
+        records_searches: whether reads through `for_search` enter the read set, as they do at SERIALIZABLE.
+        notes: the locks that its running statement needs.
         database: the database in which its statements look up names.
         postponed: checks of constraints that wait for the end of the statement; None if they cannot wait.
         take_id: returns an id for a new table or index; if None, ids come from the catalog, which can conflict.
@@ -62,21 +65,25 @@ class Transaction:
         "_open_walks",
         "_reads",
         "database",
+        "notes",
         "postponed",
         "record_reads",
+        "records_searches",
         "take_id",
         "version",
         "view",
         "writes",
     )
 
-    def __init__(self, view: ReadView, *, record_reads: bool = True) -> None:
-        self.see(view)
-        self.record_reads = record_reads
+    def __init__(self, view: ReadView, *, record_reads: bool = True, writes: WriteSet | None = None) -> None:
+        self.view = view
+        self.version = view.version
+        self.record_reads = self.records_searches = record_reads
+        self.notes = LockNotes()
         self.database: DatabaseId = FIRST_DATABASE
         self.take_id: Callable[[], int] | None = None
         self.postponed: dict[Any, None] | None = None
-        self.writes = WriteSet()
+        self.writes = WriteSet() if writes is None else writes
         self._reads = ReadSet()
         self._open_walks: dict[_Walk, None] = {}
 
@@ -99,17 +106,28 @@ class Transaction:
     def at_present(self) -> Transaction:
         """A copy that does not see this transaction's later writes. What is read through it enters the same read
         set."""
-        frozen = Transaction(self.view, record_reads=self.record_reads)
-        frozen._reads, frozen._open_walks = self._reads, self._open_walks
-        frozen.writes = self.writes.copy()
-        frozen.database = self.database
+        frozen = self._like(self.writes.copy())
+        frozen._reads, frozen._open_walks, frozen.notes = self._reads, self._open_walks, self.notes
         return frozen
 
-    def apart(self) -> Transaction:
-        """Like `at_present`, but the copy records what it reads in its own read set."""
-        copy = self.at_present()
-        copy._reads, copy._open_walks = ReadSet(), {}
-        return copy
+    def for_statement(self, busy: Set[bytes]) -> Transaction:
+        """The same view and writes, with a read set and notes of its own. For `busy`, see `LockNotes`."""
+        statement = self._like(self.writes)
+        statement.notes.busy, statement._reads.is_exact = busy, not self.records_searches
+        return statement
+
+    def for_search(self) -> Transaction:
+        """The transaction through which a query looks for rows. Every other read is validated at every level."""
+        if self.records_searches or not self.record_reads:
+            return self
+        unrecorded = self._like(self.writes)
+        unrecorded.record_reads, unrecorded.notes = False, self.notes
+        return unrecorded
+
+    def _like(self, writes: WriteSet) -> Transaction:
+        other = Transaction(self.view, record_reads=self.record_reads, writes=writes)
+        other.records_searches, other.database = self.records_searches, self.database
+        return other
 
     def get(self, key: bytes) -> bytes | None:
         """The value of `key` as this transaction sees it; None if there is none."""
@@ -121,12 +139,12 @@ class Transaction:
 
     def exists(self, key: bytes) -> bool:
         """Whether `key` has a value. If so, deleting the key conflicts with this transaction, but updating it does
-        not.
+        not. If not, the read counts as a search.
         """
         if key in self.writes.values:
             return self.writes.values[key] is not None
         found = self.view.get(key) is not None
-        if self.record_reads:
+        if self.record_reads and (found or self.records_searches):
             (self._reads.add_present if found else self._reads.add_key)(key)
         return found
 
@@ -173,6 +191,12 @@ class Transaction:
         finally:
             del self._open_walks[walk]
             walk.record(self._reads)
+
+    def scan_for(self, low: bytes, high: bytes, matters: Callable[[bytes, bytes | None], bool]) -> Iterator[Item]:
+        """Like `scan`. Below SERIALIZABLE, only the changes that `matters` accepts conflict with it."""
+        if not self.records_searches:
+            self.notes.predicates.append(Predicate(low, high, matters))
+        return self.for_search().scan(low, high)
 
     def scan_runs(
         self,

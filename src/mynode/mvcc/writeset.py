@@ -102,6 +102,10 @@ class WriteSet:
         self._undo.append({})
         return len(self._undo) - 1
 
+    def written_since(self, savepoint: int) -> list[bytes]:
+        """The keys that were written after the savepoint."""
+        return [key for undo in self._undo[savepoint:] for key in undo]
+
     def rollback_to(self, savepoint: int) -> None:
         """Undo every write since the savepoint. The savepoint stays; those inside it are forgotten."""
         for undo in reversed(self._undo[savepoint:]):

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cached_property, partial
 from sys import maxsize
@@ -15,65 +15,63 @@ import structlog
 import trio
 
 from mynode.actors.alarms import Alarms
+from mynode.actors.batcher import BatcherActor
 from mynode.actors.checkpointer import CheckpointerActor
+from mynode.actors.connection import Connection
 from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
 from mynode.actors.errands import ErrandsActor
 from mynode.actors.formats import FormatsActor
-from mynode.actors.groups import GroupsActor
 from mynode.actors.health import Health
-from mynode.actors.hot_lane import HotLaneActor
-from mynode.actors.lane_router import LaneRouterActor
 from mynode.actors.links import PeerLinks
+from mynode.actors.locks import LocksActor
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.newest_view import NewestView
+from mynode.actors.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
 from mynode.actors.ports import (
     ClockReading,
     Hello,
     Members,
     NodeIdentity,
     NodeStatus,
+    Obsolete,
     PeerMessage,
-    PrecedenceRequest,
-    PrecedenceResponse,
     Refuse,
     SentMessages,
     TraceRequest,
     TraceResponse,
 )
 from mynode.actors.protocol import (
-    FRONT_INBOX,
-    LANE_INBOX,
+    BATCHER_INBOX,
+    FRONT_REQUESTS,
     LOG_INBOX,
     PAGES_INBOX,
     RAFT_INBOX,
     RAFT_RESERVED,
-    ROUTER_INBOX,
     STATE_INBOX,
+    BatcherMessage,
     ChangeAsk,
-    ClaimFromPeer,
-    Connection,
     FromPeer,
     FrontMessage,
-    LaneFromPeer,
-    LaneTask,
+    Jobs,
     LinkBroken,
+    LocksFromPeer,
+    LocksMessage,
     LogMessage,
     LogStatus,
     LogStatusAsk,
     MachineStatusAsk,
     PagesMessage,
-    PrecedenceFromPeer,
+    ProposalTurnedAway,
     RaftMessage,
     RaftStatusAsk,
-    RouterMessage,
     StateMessage,
-    Ticket,
     TransferAsk,
 )
 from mynode.actors.raft import RaftActor
 from mynode.actors.rpc_front import RpcFrontActor
-from mynode.actors.sql_session import DEFAULT_TIMEOUTS, SqlSessionActor, Timeouts
+from mynode.actors.short_waits import ShortWaits
+from mynode.actors.sql_session import Services
 from mynode.actors.state_access import ProposalIds, StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.actors.sweeper import SweeperActor
@@ -97,9 +95,9 @@ from mynode.base.ids import Incarnation, NodeId, SessionId
 from mynode.base.limits import (
     CHECKPOINT_ENTRIES,
     LOG_TAIL_BYTES,
-    MAX_SESSIONS,
     PEER_INBOX_MESSAGES,
 )
+from mynode.base.versions import FORMAT, LOCKS_FORMAT
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.view import ReadView
 from mynode.node.files import NodeFiles
@@ -112,15 +110,14 @@ from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import ChangeKind, Membership, MembershipChange, decode_membership
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles, id_of
-from mynode.session.api import StatementRequest
-from mynode.session.claims_api import ClaimRequest, ClaimResponse
-from mynode.session.lane import Lane
-from mynode.session.lane_api import LaneMessage, LaneRequest, LaneResponse
+from mynode.session.batch import Batches
+from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.session.session import Session
 from mynode.session.standing import Standings
 from mynode.sql.engine import SqlEngine
 from mynode.storage.data_directory import ever_uses_leases
 from mynode.storage.pages.format import LogPoint
+from mynode.transactions.lock_messages import LockAnswers, LockRequests, TurnedAway
 
 log = structlog.get_logger(__name__)
 
@@ -182,8 +179,9 @@ class Node:
         self._log_inbox: Inbox[LogMessage] = Inbox(LOG_INBOX)
         self._state_inbox: Inbox[StateMessage] = Inbox(STATE_INBOX)
         self._pages_inbox: Inbox[PagesMessage] = Inbox(PAGES_INBOX)
-        self._front_inbox: Inbox[FrontMessage] = Inbox(FRONT_INBOX)
-        self._groups_inbox: Inbox[Ticket] = Inbox(MAX_SESSIONS)
+        self._front_inbox: Inbox[FrontMessage] = Inbox(maxsize)
+        self._locks_inbox: Inbox[LocksMessage] = Inbox(maxsize)
+        self._batcher_inbox: Inbox[BatcherMessage] = Inbox(BATCHER_INBOX)
         self._links = self._make_links()
         self._log_store = self._make_log_store(files)
         self.tracer = Tracer(
@@ -210,13 +208,18 @@ class Node:
         )
         self._engine = SqlEngine()
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
-        self._make_lane()
+        self._make_transactions()
         self._make_gauges(files)
         self.front = self._make_front()
 
     def _make_front(self) -> RpcFrontActor:
+        front, access, random = self._front_inbox, self._access, self._surroundings.random
         return RpcFrontActor(
-            inbox=self._front_inbox,
+            services=Services(front, access, self.errands, self._turns, self._alarms, self.tracer, random),
+            waits=ShortWaits(
+                self.node_id, front=front, batcher=self._batcher_inbox, access=access, links=self._links, random=random
+            ),
+            has_batcher=self._has_locks,
             make_session=self._make_session,
             is_ready=lambda: self.node_id in self.raft.membership.voters,
             members=self.raft.known_members,
@@ -260,6 +263,8 @@ class Node:
             inbox=self._raft_inbox,
             log_store=self._log_inbox,
             state_machine=self._state_inbox,
+            locks=self._locks_inbox,
+            front=self._front_inbox,
             links=self._links,
             newest=self.newest_view,
             checkpointer=self._pages_inbox,
@@ -293,12 +298,13 @@ class Node:
             random=self._surroundings.random,
         )
 
-    def _make_lane(self) -> None:
+    def _make_transactions(self) -> None:
         self._proposal_ids = ProposalIds(self._surroundings.random)
         self._formats: dict[NodeId, int] = {}
         self._access = StateAccess(
             raft=self._raft_inbox,
             state_machine=self._state_inbox,
+            locks=self._locks_inbox,
             newest=self.newest_view,
             proposal_ids=self._proposal_ids,
             measures=self.measures,
@@ -322,23 +328,27 @@ class Node:
             now=self.clock.now,
             random=self._surroundings.random,
         )
-        self._router_inbox: Inbox[RouterMessage] = Inbox(ROUTER_INBOX)
-        lane_inbox: Inbox[LaneTask] = Inbox(LANE_INBOX)
-        node_id, leader = self._identity.node_id, self.raft.leader
-        self._lane_router = LaneRouterActor(
-            node_id, inbox=self._router_inbox, lane=lane_inbox, links=self._links, leader=leader
-        )
-        around = self._surroundings
-        lane = Lane(engine=self._engine, now=self.clock.now, random=around.random)
-        self._hot_lane = HotLaneActor(
-            node_id,
-            lane,
-            inbox=lane_inbox,
+        self.locks = LocksActor(
+            self.node_id,
+            inbox=self._locks_inbox,
+            raft=self._raft_inbox,
+            batcher=self._batcher_inbox,
             access=self._access,
             links=self._links,
-            leader=leader,
-            random=around.random,
-            errands=self.errands,
+            alarms=self._alarms,
+            has_locks=self._has_locks,
+            random=self._surroundings.random,
+        )
+        self._batcher = BatcherActor(
+            self.node_id,
+            Batches(engine=self._engine, now=self.clock.now, random=self._surroundings.random),
+            inbox=self._batcher_inbox,
+            front=self._front_inbox,
+            access=self._access,
+            links=self._links,
+            leader=self.raft.leader,
+            alarms=self._alarms,
+            is_busy=self._turns.is_busy,
         )
 
     def _restore_core(self, files: NodeFiles) -> RaftCore:
@@ -354,6 +364,7 @@ class Node:
             first_election_ticks=timing.heartbeat_ticks + 1,
             promise_ms=timing.promise_ms if ever_uses_leases(files.disk, uses_them_now=timing.lease_reads) else 0,
             lease_reads=timing.lease_reads,
+            is_gated=True,
         )
         tail = raft_log.tail(LOG_TAIL_BYTES)
         restored = Restored(
@@ -386,37 +397,27 @@ class Node:
         view = await (self._access.open_fresh_view() if fresh else self._access.open_view(0))
         return self._engine.catalog(view).roles
 
-    def _make_session(
-        self, session_id: SessionId, inbox: Inbox[StatementRequest], connection: Connection
-    ) -> SqlSessionActor:
-        random = self._surroundings.random
+    def _make_session(self, session_id: SessionId, connection: Connection, wake: Callable[[], None]) -> OpenSession:
         session = Session(
             session_id,
             engine=self._engine,
             now=self.clock.now,
-            random=random,
+            random=self._surroundings.random,
             standings=self.standings,
             user=connection.user,
             user_id=connection.user_id,
         )
         connection.pid = session.standing.number
-        session.standing.backend.attach(
-            partial(connection.signal, session_id), connection.client_host, self.clock.now()
-        )
-        return SqlSessionActor(
+        send = partial(connection.signal, session_id)
+        session.standing.backend.attach(send, connection.client_host, self.clock.now())
+        return OpenSession(
             session,
-            inbox=inbox,
-            connection=connection,
+            connection,
+            wake,
             access=self._access,
-            lane_router=self._router_inbox,
-            groups=self._groups_inbox,
-            random=random,
             timeouts=self._timeouts,
             turns=self._turns,
-            alarms=self._alarms,
             health=self.health,
-            tracer=self.tracer,
-            errands=self.errands,
         )
 
     # --- running -----------------------------------------------------------------------------------------------------
@@ -428,11 +429,8 @@ class Node:
             nursery.start_soon(self._state_machine.run)
             nursery.start_soon(self._checkpointer.run)
             nursery.start_soon(self.raft.run)
-            nursery.start_soon(self._lane_router.run)
-            nursery.start_soon(self._hot_lane.run)
-            nursery.start_soon(
-                GroupsActor(inbox=self._groups_inbox, access=self._access, turns=self._turns, alarms=self._alarms).run
-            )
+            nursery.start_soon(self.locks.run)
+            nursery.start_soon(self._batcher.run)
             nursery.start_soon(self.errands.run)
             nursery.start_soon(self.formats.run)
             nursery.start_soon(self.front.run)
@@ -464,26 +462,27 @@ class Node:
     def receive(self, sender: NodeId, messages: tuple[PeerMessage, ...], refuse: Refuse) -> None:
         """See `PeerPort.receive`."""
         for_raft: list[Message] = []
-        for_lane: list[LaneMessage] = []
         for message in messages:
             if isinstance(message, Message):
                 for_raft.append(message)
                 continue
             match message:
-                case LaneRequest() | LaneResponse():
-                    for_lane.append(message)
+                case LockRequests() | LockAnswers() if len(self._locks_inbox) < PEER_INBOX_MESSAGES:
+                    self._locks_inbox.post(LocksFromPeer(sender, message))
+                case BatchRequests():
+                    self._batcher_inbox.post(Jobs(sender, message))
+                case BatchAnswers() if len(self._front_inbox) < FRONT_REQUESTS:
+                    self._front_inbox.post(message)
+                case TurnedAway():
+                    self._raft_inbox.post(ProposalTurnedAway(message), leave=RAFT_RESERVED)
                 case ErrandRequest() | ErrandResponse():
                     self.errands.receive(sender, message)
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
                 case TraceRequest() | TraceResponse():
                     self.tracer.receive(sender, message)
-                case PrecedenceRequest() | PrecedenceResponse():
-                    self._raft_inbox.post(PrecedenceFromPeer(sender, message), leave=RAFT_RESERVED)
-                case ClaimRequest() | ClaimResponse():
-                    self._raft_inbox.post(ClaimFromPeer(sender, message), leave=RAFT_RESERVED)
-        if for_lane:
-            self._router_inbox.post(LaneFromPeer(sender, tuple(for_lane)))
+                case Obsolete(refusal) if refusal:
+                    self._links.post(sender, (message,))
         if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES:
             self._raft_inbox.post(FromPeer(sender, tuple(for_raft), refuse))
 
@@ -513,6 +512,10 @@ class Node:
     def _all_read(self, format_: int) -> bool:
         """Whether all members that this node has heard from can read this format. An older node would stop."""
         return all(self._formats.get(member, format_) >= format_ for member in self.raft.membership.members)
+
+    def _has_locks(self, node: NodeId) -> bool:
+        """Whether a node's release of MyNode has the lock table and the batcher."""
+        return self._formats.get(node, FORMAT) >= LOCKS_FORMAT
 
     def hung_up(self, sender: NodeId) -> None:
         """See `PeerPort.hung_up`."""

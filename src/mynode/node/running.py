@@ -11,8 +11,8 @@ import trio
 from trio_util import wait_any
 
 from mynode.actors.disk_thread import disk_thread
+from mynode.actors.open_session import Timeouts
 from mynode.actors.ports import NodeIdentity, PeerTransport
-from mynode.actors.sql_session import Timeouts
 from mynode.actors.turns import watch_loop
 from mynode.base.access import Access
 from mynode.base.certificates import Certificates

@@ -47,6 +47,8 @@ class RaftConfig:
     """
     lease_reads: bool = False
     """As a leader, answer reads without a heartbeat round while a quorum's promises last; see `lease`."""
+    is_gated: bool = False
+    """As a leader, append no proposal before the caller has seen it in `Effects.offered` and sent `events.Admit`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,7 +36,7 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import assert_never
 
-from mynode.base.ids import LogIndex, NodeId, Term
+from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
 from mynode.base.invariant import invariant
 from mynode.raft.admission import objection
 from mynode.raft.config import RaftConfig, Restored
@@ -57,6 +57,7 @@ from mynode.raft.effects import (
 )
 from mynode.raft.election import Election
 from mynode.raft.events import (
+    Admit,
     CancelProposal,
     CancelRead,
     ChangeMembership,
@@ -154,6 +155,9 @@ class RaftCore:
                     self._persisted(event.number)
                 case Propose():
                     self._proposals.propose(event.proposals)
+                case Admit(term, offered):
+                    if self._leadership is not None and term == self._state.term:
+                        self._proposals.admit(offered, is_handing_over=self._leadership.is_handing_over)
                 case DeliveryPaused(paused):
                     self._delivery.paused = paused
                 case ReadIndex(token):
@@ -197,6 +201,15 @@ class RaftCore:
     def membership_index(self) -> LogIndex:
         """The index of the entry that contains `membership`."""
         return self._state.memberships.newest_index
+
+    @property
+    def last_index(self) -> LogIndex:
+        """The end of the log."""
+        return self._state.log.last_index
+
+    def has_sent(self, proposal: ProposalId) -> bool:
+        """Whether a proposal of this node may be in a log."""
+        return self._proposals.has_sent(proposal)
 
     def status(self) -> RaftStatus:
         """What this node knows now, for operators and tests."""
@@ -271,7 +284,7 @@ class RaftCore:
                     self._leadership.heartbeat_answered(sender, message)
             case ForwardProposals(_, proposals):
                 if self._leadership is not None and not self._leadership.is_handing_over:
-                    self._proposals.append_forwarded(proposals)
+                    self._proposals.append_forwarded(sender, proposals)
             case ReadIndexRequest():
                 self._asked_for_read_index(sender, message)
             case ReadIndexResponse():

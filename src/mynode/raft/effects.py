@@ -10,7 +10,7 @@ import msgspec
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
 from mynode.raft.membership import ChangeRefusal, Membership
-from mynode.raft.messages import Entry, Message
+from mynode.raft.messages import Entry, Message, Proposal
 
 
 class Role(Enum):
@@ -169,6 +169,13 @@ class Objection(Frozen):
     reason: str
 
 
+class Offered(Frozen):
+    """A leader with a gate would append this proposal of node `origin`. It is offered again until it is in the log."""
+
+    origin: NodeId
+    proposal: Proposal
+
+
 class Effects(msgspec.Struct):
     """What one call of `RaftCore.step` asks for. Carried out by `actors/raft.py`.
 
@@ -186,6 +193,7 @@ class Effects(msgspec.Struct):
     - `changes_refused`, `transfers_refused`: answers to operators.
     - `removed`: this node is no longer a member; it logs that and stops.
     - `load_snapshot`: a leader reads its snapshot. `store_chunk`, `install`: a follower receives a snapshot.
+    - `offered`: proposals for the gate, answered by `events.Admit`. `admitted`: those that this step has appended.
     - `objections`: streams of other nodes to close.
     """
 
@@ -206,6 +214,8 @@ class Effects(msgspec.Struct):
     store_chunk: StoreSnapshotChunk | None = None
     install: InstallSnapshot | None = None
     objections: list[Objection] = []
+    offered: list[Offered] = []
+    admitted: list[ProposalId] = []
 
 
 class PeerProgress(Frozen):

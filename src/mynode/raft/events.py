@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, Term
+from mynode.raft.effects import Offered
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Entry, Message, Proposal
 
@@ -25,6 +27,13 @@ class Propose(Frozen):
     """Put local clients' proposals into the log. Each is answered by its entry in `committed`, or in `rejected`."""
 
     proposals: tuple[Proposal, ...]
+
+
+class Admit(Frozen):
+    """The gate lets these proposals into the log, if this node still leads in `term`."""
+
+    term: Term
+    offered: Sequence[Offered]
 
 
 class CancelProposal(Frozen):
@@ -157,6 +166,7 @@ Event: TypeAlias = (
     Tick
     | Receive
     | Propose
+    | Admit
     | CancelProposal
     | ReadIndex
     | CancelRead

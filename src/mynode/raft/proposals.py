@@ -14,10 +14,10 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Sequence
 
-from mynode.base.ids import LogIndex, ProposalId
+from mynode.base.ids import LogIndex, NodeId, ProposalId
 from mynode.base.invariant import invariant
 from mynode.base.limits import TIME_SAMPLE_MS
-from mynode.raft.effects import ChangeRefused, Rejected, RejectReason
+from mynode.raft.effects import ChangeRefused, Offered, Rejected, RejectReason
 from mynode.raft.membership import ChangeRefusal, Membership, encode_membership
 from mynode.raft.messages import Entry, EntryKind, ForwardProposals, Proposal
 from mynode.raft.state import NodeState
@@ -28,6 +28,7 @@ class Proposals:
 
     Invariants:
         - a proposal is either fresh (never sent or appended) or sent;
+        - `_at_gate` holds the sent ones that were only ever offered to this node's own gate;
         - `_in_log` holds only ids of undelivered entries;
         - `_undelivered_bytes` is the payload of the undelivered entries from `_counted_from` on, which are those
           appended since this process started.
@@ -37,6 +38,7 @@ class Proposals:
         self._state = state
         self._fresh: dict[ProposalId, Proposal] = {}
         self._sent: dict[ProposalId, Proposal] = {}
+        self._at_gate: set[ProposalId] = set()
         self._own_bytes = 0
         self._again: list[ProposalId] = []
         self._in_log: set[ProposalId] = set()
@@ -66,11 +68,16 @@ class Proposals:
     def cancel(self, id_: ProposalId) -> None:
         """Do not propose it again. If it was never sent or appended, reject it: it is certainly not executed."""
         fresh = self._fresh.pop(id_, None)
-        if fresh is not None:
+        if fresh is not None or id_ in self._at_gate:
+            self._at_gate.discard(id_)
             self._state.effects.rejected.append(Rejected(id_, RejectReason.NO_LEADER))
         proposal = fresh or self._sent.pop(id_, None)
         if proposal is not None:
             self._own_bytes -= len(proposal.payload)
+
+    def has_sent(self, id_: ProposalId) -> bool:
+        """Whether the proposal may be in a log."""
+        return id_ not in self._fresh and id_ not in self._at_gate
 
     def leader_changed(self) -> None:
         """Proposals sent to the old leader may be lost: repeat those that are not in this node's log."""
@@ -97,7 +104,9 @@ class Proposals:
     def append_due(self) -> None:
         """This node leads: append its due proposals."""
         if self._fresh or self._again:
-            self._append(self._due())
+            if self._state.config.is_gated:
+                self._at_gate.update(self._fresh)
+            self._offer(self._state.node_id, self._due())
 
     def forward_due(self) -> None:
         """Another node leads: send it the due proposals, in messages of at most about `max_append_bytes`."""
@@ -108,6 +117,7 @@ class Proposals:
         chunk: list[Proposal] = []
         size = 0
         for proposal in self._due():
+            self._at_gate.discard(proposal.id)
             if chunk and size + len(proposal.payload) > state.config.max_append_bytes:
                 state.send(leader, ForwardProposals(state.term, tuple(chunk)))
                 chunk, size = [], 0
@@ -118,14 +128,33 @@ class Proposals:
 
     # --- the leader's log --------------------------------------------------------------------------------------------
 
-    def append_forwarded(self, proposals: Sequence[Proposal]) -> None:
+    def append_forwarded(self, sender: NodeId, proposals: Sequence[Proposal]) -> None:
         """This node leads: append another node's proposals that are not in the log yet.
 
         While too many bytes are undelivered, all are dropped; the other node repeats them later.
         """
         if self._undelivered_bytes <= self._state.config.max_uncommitted_bytes:
             in_log = self._in_log
-            self._append([each for each in proposals if each.id not in in_log and each.kind is not EntryKind.CONFIG])
+            new = [each for each in proposals if each.id not in in_log and each.kind is not EntryKind.CONFIG]
+            self._offer(sender, new)
+
+    def _offer(self, origin: NodeId, proposals: Sequence[Proposal]) -> None:
+        if self._state.config.is_gated:
+            self._state.effects.offered += [Offered(origin, proposal) for proposal in proposals]
+        else:
+            self._append(proposals)
+
+    def admit(self, offered: Sequence[Offered], *, is_handing_over: bool) -> None:
+        """This node leads: append what the gate has let through, unless it was cancelled or appended meanwhile."""
+        own = self._state.node_id
+        if is_handing_over:
+            self._again += [each.proposal.id for each in offered if each.origin == own]
+            return
+        wanted = [each.proposal for each in offered if each.origin != own or each.proposal.id in self._sent]
+        new = [proposal for proposal in wanted if proposal.id not in self._in_log]
+        self._state.effects.admitted += [proposal.id for proposal in new]
+        self._at_gate.difference_update(self._state.effects.admitted)
+        self._append(new)
 
     def append_first(self) -> None:
         """This node has become the leader: append the first entry of its term; see `Leadership.advance_commit`.

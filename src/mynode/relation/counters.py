@@ -43,10 +43,6 @@ _IDS: Final = Sequence(0, "ids", INTEGER, 0, _FIRST_TAKEN_ID, 1, 1, MAX_INTEGER,
 """Ids of tables. Oids must stay below 2**31, because some clients read them as signed integers."""
 
 
-class NumbersNeeded(Exception):
-    """Never raised: statements wait for their numbers in place."""
-
-
 class NumberSource(Protocol):
     """A node's access to the leader's `NumberKeeper`."""
 

@@ -19,6 +19,7 @@ from itertools import count, islice
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
+from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.computed import Compute, index_expressions
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
@@ -61,9 +62,17 @@ class IndexEntries:
         """For a unique index: the key of the row with the same values, if there is one and none of them is NULL."""
         return None if self._has_null(row) else transaction.get(self._key(row, b""))
 
-    def has(self, transaction: Transaction, row: Row) -> bool:
-        """For a unique index: whether there is a row with the same values, none of them NULL."""
-        return not self._has_null(row) and transaction.exists(self._key(row, b""))
+    def has(self, transaction: Transaction, row: Row, *, locks: bool = False) -> bool:
+        """For a unique index: whether there is a row with the same values, none of them NULL.
+
+        With `locks`, that row and its entry must stay until the transaction ends.
+        """
+        if self._has_null(row) or not transaction.exists(key := self._key(row, b"")):
+            return False
+        if locks:
+            transaction.notes.need(key, FOR_KEY_SHARE)
+            transaction.notes.need(transaction.read_again(key) or key, FOR_KEY_SHARE)
+        return True
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """Add the row's entry. Raises `UniqueViolationError` if another row has the same values."""
@@ -81,8 +90,11 @@ class IndexEntries:
 
     def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
         key = self._key(row, row_key)
-        if self.index.is_unique and transaction.get(key) not in (None, row_key):
-            return False
+        if self.index.is_unique:
+            is_taken = transaction.get(key) not in (None, row_key)
+            transaction.notes.need(key, FOR_KEY_SHARE if is_taken else FOR_NO_KEY_UPDATE)
+            if is_taken:
+                return False
         transaction.put(key, row_key)
         return True
 
@@ -93,6 +105,9 @@ class IndexEntries:
         the build has not reached the other yet. So the entry is removed only if it belongs to this row.
         """
         key = self._key(row, row_key)
+        if self.index.is_unique:
+            transaction.notes.need(key, FOR_UPDATE)
+            transaction.notes.need(row_key, FOR_NO_KEY_UPDATE if self.index.expressions else FOR_UPDATE)
         if self.index.is_ready or not self.index.is_unique or transaction.get(key) == row_key:
             transaction.delete(key)
 
@@ -146,9 +161,9 @@ class _ComputedEntries(IndexEntries):
         extended = self._extended(row)
         return None if extended is None else super().find(transaction, extended)
 
-    def has(self, transaction: Transaction, row: Row) -> bool:
+    def has(self, transaction: Transaction, row: Row, *, locks: bool = False) -> bool:
         extended = self._extended(row)
-        return extended is not None and super().has(transaction, extended)
+        return extended is not None and super().has(transaction, extended, locks=locks)
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         extended = self._extended(row)
@@ -225,6 +240,7 @@ class DeferrableEntries(IndexEntries):
         if None in values:
             return 0
         low = self.prefix + b"".join([encode(value) for (_, encode), value in zip(self._encoders, values, strict=True)])
+        transaction.notes.ask(low, FOR_NO_KEY_UPDATE)
         return len(list(islice(transaction.scan(low, low + ABOVE), 2)))
 
 

@@ -11,11 +11,13 @@ both tables, and conflicts with transactions that write rows without knowing of 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
+from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.keys import ABOVE
@@ -136,16 +138,20 @@ class Reference:
         """
         if self._index is None:
             key = self.parent.encode_key([values[number] for number in self._key_order])
-            return transaction.exists(key)
+            found = transaction.exists(key)
+            if found:
+                transaction.notes.need(key, FOR_KEY_SHARE)
+            return found
         row: list[Value] = [None] * len(self.parent.table.columns)
         for ordinal, value in zip(self.parent_columns, values, strict=True):
             row[ordinal] = value
-        return self._index.has(transaction, tuple(row))
+        return self._index.has(transaction, tuple(row), locks=True)
 
     def children(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
         """The keys and rows of the children that refer to a parent with one of the `wanted` values."""
         if self._path is None:
-            yield from self._matching(transaction.scan(self.child.low, self.child.high), wanted)
+            items = transaction.scan_for(self.child.low, self.child.high, partial(self._refers, frozenset(wanted)))
+            yield from self._matching(items, wanted)
             return
         path, order = self._path
         encode = path.encoder()
@@ -155,6 +161,9 @@ class Reference:
             yield from self._matching(
                 path.rows(transaction, prefix, prefix + ABOVE, reverse=False), {values: wanted[values]}
             )
+
+    def _refers(self, wanted: frozenset[Row], _key: bytes, record: bytes | None) -> bool:
+        return record is not None and self.of_child(self.child.decode(record)) in wanted
 
     def _matching(self, items: Iterator[Item], wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
         decode = self.child.decode

@@ -11,6 +11,7 @@ from copy import copy
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
+from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog_codec import encode_table
 from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
@@ -82,6 +83,7 @@ class TableRows:
         """Add a row to a table with a primary key; returns its key. Raises `UniqueViolationError`."""
         key = self.key_of(row)
         if transaction.get(key) is not None:
+            transaction.notes.need(key, FOR_KEY_SHARE)  # The row may be about to go.
             raise self._duplicate(row)
         transaction.put(key, self.encode(row))
         for index in self.indexes:
@@ -135,8 +137,11 @@ class TableRows:
         """
         statement = len(transaction.writes)
         prefix = self.low + ROW_ID_STATEMENT.pack(now_us, statement)
-        if next(transaction.scan(prefix, prefix + ABOVE * 5), None) is not None:
-            last_key, _ = next(transaction.scan(self.low, self.high, reverse=True))
+        search = (
+            transaction.for_search()
+        )  # At weaker levels, the new keys are locked and guarded like all written ones.
+        if next(search.scan(prefix, prefix + ABOVE * 5), None) is not None:
+            last_key, _ = next(search.scan(self.low, self.high, reverse=True))
             now_us = ROW_ID.unpack_from(last_key, len(self.low))[0] + 1
         low, pack = self.low, ROW_ID.pack
         return lambda number: low + pack(now_us, statement, number)

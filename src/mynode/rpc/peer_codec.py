@@ -1,23 +1,15 @@
-"""Encodes the messages between nodes that are not Raft's: for the hot lane, precedence, claims, traces and the clock.
+"""Encodes the messages between nodes that are not Raft's: for locks, batches, traces, errands and the clock.
 
 Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 
 | tag | message                    | fields                                                                    |
 |-----|----------------------------|---------------------------------------------------------------------------|
-| 64  | LaneRequest                | number, request (bin): an `execute` item as in `session_codec`            |
-| 65  | LaneResponse: committed    | number, version, result (bin), replayed (bool), had_company (bool),       |
-|     |                            | numbers: pairs of a sequence's id and a number                            |
-| 66  | LaneResponse: refused      | number, sqlstate (str), message (str), had_company (bool)                 |
-| 67  | LaneResponse: not decided  | number, refusal (str): the name of a `LaneRefusal`                        |
 | 68  | ClockReading               | time_ms                                                                   |
-| 69  | PrecedenceRequest          | proposal (bin), areas: array of bin                                       |
-| 70  | PrecedenceResponse         | proposal (bin), after                                                     |
-| 71  | ClaimRequest               | claimant (bin), keys: array of bin, is_shared (bool), wait                |
-| 72  | ClaimResponse              | claimant (bin), verdict, taken: array of bin, after                       |
 | 73  | TraceRequest               | proposals: array of bin                                                   |
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
+| 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
 
-`actors.errand_messages` has the tags from 100 on.
+`actors.errand_messages` has the tags from 100 on, and `older_peers` the other ones below 79.
 
 Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding checks everything, as in `raft_codec`.
 """
@@ -34,41 +26,30 @@ from mynode.actors import errand_messages
 from mynode.actors.errand_messages import ErrandMessage
 from mynode.actors.ports import (
     ClockReading,
+    Obsolete,
     PeerMessage,
-    PrecedenceMessage,
-    PrecedenceRequest,
-    PrecedenceResponse,
     TraceMessage,
     TraceRequest,
     TraceResponse,
 )
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_TIME_MS
-from mynode.machine.outcomes import Committed, Refused
 from mynode.raft.messages import Message
+from mynode.rpc import older_peers
 from mynode.rpc.raft_codec import decode_message, decode_messages, encode_message
-from mynode.rpc.session_codec import decode_requests, encode_request
 from mynode.rpc.unpacking import unpack_items
-from mynode.session.api import StatementRequest
-from mynode.session.claims_api import (
-    ClaimMessage,
-    ClaimRequest,
-    ClaimResponse,
-    ClaimVerdict,
-    ClaimWait,
-)
-from mynode.session.lane_api import LaneMessage, LaneRefusal, LaneRequest, LaneResponse, LaneSettled
+from mynode.session.batch_messages import BatchMessage
 from mynode.session.tracing import Point
+from mynode.transactions.lock_messages import LockMessage
 
 _FIRST_TAG: Final = 64
-_WAITS: Final = frozenset(ClaimWait)
-_VERDICTS: Final = frozenset(ClaimVerdict)
+_TRANSACTIONS: Final[msgspec.msgpack.Decoder[LockMessage | BatchMessage]] = msgspec.msgpack.Decoder(
+    LockMessage | BatchMessage
+)
 _POINTS: Final = frozenset(Point)
 _INT_MAX: Final = 2**63 - 1
-_ARRAY_OF_ONE: Final = b"\x91"
 
-_OtherMessage: TypeAlias = LaneMessage | PrecedenceMessage | ClaimMessage | TraceMessage | ClockReading
+_OtherMessage: TypeAlias = LockMessage | BatchMessage | TraceMessage | ClockReading | Obsolete
 
 
 def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
@@ -89,28 +70,14 @@ def _encode(message: _OtherMessage) -> bytes:
     match message:
         case ClockReading(time_ms):
             item: tuple[object, ...] = (68, time_ms)
-        case PrecedenceRequest(proposal, areas):
-            item = (69, proposal, sorted(areas))
-        case PrecedenceResponse(proposal, after):
-            item = (70, proposal, after)
-        case ClaimRequest(claimant, keys, is_shared, wait):
-            item = (71, claimant, keys, is_shared, wait)
-        case ClaimResponse(claimant, verdict, taken, after):
-            item = (72, claimant, verdict, taken, after)
         case TraceRequest(proposals):
             item = (73, proposals)
         case TraceResponse(notes):
             item = (74, notes)
-        case LaneRequest(number, request):
-            item = (64, number, encode_request(request))
-        case LaneResponse(number, LaneSettled(Committed(version, result, replayed), had_company, numbers)):
-            item = (65, number, version, result, replayed, had_company, *numbers)
-        case LaneResponse(number, LaneSettled(Refused(sqlstate, text), had_company)):
-            item = (66, number, sqlstate, text, had_company)
-        case LaneResponse(number, LaneRefusal() as refusal):
-            item = (67, number, refusal.name)
+        case Obsolete(refusal):
+            return refusal
         case _:
-            unreachable(f"not a message between nodes: {message}")
+            item = (79, msgspec.msgpack.encode(message))
     encoded: bytes = msgpack.packb(item)
     return encoded
 
@@ -136,38 +103,15 @@ def _errand_message(item: tuple[object, ...]) -> ErrandMessage:
 
 def _other_message(item: tuple[object, ...]) -> _OtherMessage:
     match item:
-        case (64, int() as number, bytes() as request) if _is_in_range(number):
-            return LaneRequest(number, _statement(request))
-        case (
-            65,
-            int() as number,
-            int() as version,
-            bytes() as result,
-            bool() as replayed,
-            bool() as company,
-            *more,
-        ) if _is_in_range(number) and _is_in_range(version) and len(more) % 2 == 0:
-            numbers = tuple(item for item in more if isinstance(item, int))
-            if len(numbers) == len(more):
-                return LaneResponse(number, LaneSettled(Committed(version, result, replayed), company, numbers))
-        case (66, int() as number, str() as sqlstate, str() as text, bool() as had_company) if _is_in_range(number):
-            return LaneResponse(number, LaneSettled(Refused(sqlstate, text), had_company))
-        case (67, int() as number, str() as name) if _is_in_range(number) and name in LaneRefusal.__members__:
-            return LaneResponse(number, LaneRefusal[name])
+        case (79, bytes() as encoded):
+            try:
+                return _TRANSACTIONS.decode(encoded)
+            except msgspec.DecodeError as error:
+                raise ProtocolViolationError(f"a message about locks or batches is malformed: {error}") from error
+        case (int() as tag, *_) if tag in older_peers.TAGS:
+            return older_peers.obsolete(item)
         case (68, int() as time_ms) if _is_in_range(time_ms) and time_ms <= MAX_TIME_MS:
             return ClockReading(time_ms)
-        case (69, bytes() as proposal, tuple() as areas) if all(isinstance(area, bytes) for area in areas):
-            return PrecedenceRequest(proposal, frozenset(areas))
-        case (70, bytes() as proposal, int() as after) if _is_in_range(after):
-            return PrecedenceResponse(proposal, after)
-        case (71, bytes() as claimant, tuple() as keys, bool() as is_shared, int() as wait) if (
-            all(isinstance(key, bytes) for key in keys) and wait in _WAITS
-        ):
-            return ClaimRequest(claimant, keys, is_shared, ClaimWait(wait))
-        case (72, bytes() as claimant, int() as verdict, tuple() as taken, int() as after) if (
-            all(isinstance(key, bytes) for key in taken) and verdict in _VERDICTS and _is_in_range(after)
-        ):
-            return ClaimResponse(claimant, ClaimVerdict(verdict), taken, after)
         case (73, tuple() as proposals) if all(isinstance(proposal, bytes) for proposal in proposals):
             return TraceRequest(proposals)
         case (74, tuple() as notes):
@@ -180,13 +124,6 @@ def _trace_note(note: object) -> tuple[bytes, int, int]:
         case (bytes() as proposal, int() as point, int() as at_us) if point in _POINTS and _is_in_range(at_us):
             return proposal, point, at_us
     raise ProtocolViolationError("a note of a trace is malformed")
-
-
-def _statement(encoded: bytes) -> StatementRequest:
-    match decode_requests(_ARRAY_OF_ONE + encoded):
-        case [StatementRequest() as request] if request.sequence > 0:
-            return request
-    raise ProtocolViolationError("a statement for the hot lane is malformed")
 
 
 def _is_in_range(number: int) -> bool:

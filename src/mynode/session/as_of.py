@@ -49,7 +49,7 @@ def view_again(transaction: Transaction) -> Steps[ReadView]:
     """
     version, reads = transaction.version, transaction.reads
     view = yield from open_view(OpenView(version))
-    if transaction.record_reads and (
+    if transaction.records_searches and (
         not reads or (version >= watermark(view) and conflict(view.tree, version, reads) is None)
     ):
         return view

@@ -11,8 +11,9 @@ Why they are strictly serializable:
           reads row 1 at version 40, writes a = 6     ─►  entry applied at 42: has row 1 changed since 40?
                                                           no: committed     yes: run it again on version 42
 
-  After a conflict, the hot lane on the leader's node runs the statement (`session.lane`). A statement that the lane
-  does not accept runs here again, with precedence over others (`GoFirst`). The client does not notice any of this.
+  After a conflict, or if the gate turns the entry away, the statement runs again: on a fresh view, at the session's
+  level, and with locks (`transactions.coordinator`). At SERIALIZABLE, a statement that loses even then fences the
+  tables that it uses (`transactions.gate`). The client does not notice any of this.
 - **Writes that propose nothing**, because they found no row or failed, ran on a view that is not proved to be current.
   So a fresh view is opened. The result counts only if everything that was read is the same there; otherwise it is a
   conflict.
@@ -22,225 +23,195 @@ Why they run exactly once:
 - An entry contains the session and the sequence number of its statement. A retry finds the first outcome in the
   replicated outcome table, before it runs or when its own entry is applied.
 - A retry always proposes an entry, even if it writes nothing or failed. The entry stores the reply. So if an older
-  attempt is still on its way from a paused node, it finds this reply and is not applied. The same holds if the hot lane
+  attempt is still on its way from a paused node, it finds this reply and is not applied. The same holds if the batcher
   did not report what happened to a statement.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
-from datetime import UTC
+from functools import partial
+from itertools import chain, count
 from random import Random
+from typing import Final
 
-from mynode.base.errors import MyNodeError, OutcomeUnknownError, SessionForgottenError
-from mynode.base.sql_errors import SqlError
-from mynode.machine.outcomes import Committed, Conflicted, Outcome, Refused, stored_outcome
-from mynode.mvcc.retention import watermark
+from mynode.base.errors import SessionForgottenError
+from mynode.base.frozen import Frozen
+from mynode.base.ids import Version
+from mynode.base.invariant import unreachable
+from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, SerializationFailureError, SqlError
+from mynode.machine.outcomes import Committed, Refused, stored_outcome
+from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import FIRST_NAME
-from mynode.relation.counters import NumbersNeeded
 from mynode.relation.index_build import IndexTooBigError
-from mynode.relation.names import DEFAULT_PATH, read_path
-from mynode.relation.roles import encode_identity
 from mynode.session.api import StatementRequest
 from mynode.session.as_of import view_as_of
-from mynode.session.contention import Contention
-from mynode.session.effects import Backoff, HeadStart, OpenFreshView, OpenView
+from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.index_build import IndexBuild
-from mynode.session.lane import may_enter
-from mynode.session.lane_api import LaneRefusal, LaneSettled
-from mynode.session.runner import Runner, as_of
+from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
-from mynode.session.steps import (
-    Done,
-    Steps,
-    Write,
-    WriteResult,
-    go_first,
-    is_forgotten,
-    open_view,
-    propose,
-    run_in_lane,
-)
+from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, is_forgotten, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast
-from mynode.values.interval_texts import USUAL_STYLE
-from mynode.values.styles import USUAL_STYLES
+from mynode.transactions.coordinator import Coordinator, Level
+from mynode.transactions.gate import fences
+from mynode.transactions.guards import Guard
+
+_MOST_DEADLOCKS: Final = 10
+"""A statement that is chosen to end a deadlock runs again, unless that keeps happening."""
+
+
+class _Done(Frozen):
+    """The result of a statement that this session has run itself, at this version. A committed one is one reply."""
+
+    result: WriteResult | Collected
+    version: Version
 
 
 class Autocommit:
     """Runs the statements of one session that are outside an explicit transaction."""
 
-    __slots__ = ("_contention", "_random", "_runner")
+    __slots__ = ("_random", "_runner")
 
     def __init__(self, runner: Runner, random: Random) -> None:
         self._runner = runner
         self._random = random
-        self._contention = Contention()
 
     def read(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
         view = yield from open_view(OpenFreshView())
-        if as_of(parsed) is None and self._runner.calls_writer(request, parsed, view):
-            return (yield from self.write(request, parsed))
         now = self._runner.now()
         if (when := as_of(parsed)) is not None:
             newest, view = view, view_as_of(view, when, now)
             self._runner.check_past(request, parsed, view, newest)
-        yield from self._runner.stream(request, parsed, self._runner.transaction(view, record_reads=False), now)
+        transaction = self._runner.transaction(view, record_reads=False)
+        may_write = when is None and not self._runner.standing.state.settings.is_read_only
+        if may_write and not self._runner.only_reads(request, parsed, transaction):
+            yield from self.write(request, parsed)
+        else:
+            yield from self._runner.stream(request, parsed, transaction, now)
 
     def write(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
-        """Run a statement that writes until its changes are committed, or until it fails."""
+        """Run a statement that writes or locks until its changes are committed, or until it fails."""
+        runner = self._runner
         view = yield from open_view(OpenView(request.floor))
-        floor = request.floor
-        if not floor and not request.is_retry:
-            # The client's very first statement: it knows no version yet, and this view contains no attempt at it.
-            floor = view.version
-        write = Write(request, parsed, floor, self._runner.standing.last_numbers, is_retry=request.is_retry)
+        # A client's very first statement knows no version yet, and this view contains no attempt at it.
+        floor = request.floor or (0 if request.is_retry else view.version)
+        write = Write(request, parsed, runner.submission_of(request, floor))
         try:
-            outcome = yield from self._settle(write, view)
-        except MyNodeError as error:
-            if not write.is_unsure:
-                raise
-            raise OutcomeUnknownError(
-                f"the statement was not confirmed and may still be applied: {error.message}", hint=error.hint
-            ) from error
-        if isinstance(outcome, Done):
-            yield self._runner.done(request, outcome.result, outcome.version)
-            return
-        if is_forgotten(outcome) and not write.is_retry:
+            outcome = yield from conclusively(write.submission, self._settle(write, view))
+        except SessionForgottenError as forgotten:
             newest = yield from open_view(OpenView(request.floor))
-            forgotten = SessionForgottenError("the session was idle for so long that the cluster has forgotten it")
-            yield self._runner.error(request, forgotten, retryable=True, version=newest.version)
+            yield runner.error(request, forgotten, retryable=True, version=newest.version)
+            return
+        finally:
+            runner.standing.locks.release_all()
+        if isinstance(outcome, _Done):
+            if isinstance(outcome.result, WriteResult):
+                yield runner.done(request, outcome.result, outcome.version)
+            else:
+                yield from runner.send(request, outcome.version, outcome.result.columns, outcome.result.again())
             return
         if isinstance(outcome, Committed) and outcome.replayed:
-            self._runner.standing.last_numbers.clear()  # A stored outcome does not say which numbers it took.
-        yield self._runner.final(request, outcome)
+            runner.standing.last_numbers.clear()  # A stored outcome does not say which numbers it took.
+        yield runner.final(request, outcome)
 
-    def _settle(self, write: Write, view: ReadView) -> Steps[Done | Committed | Refused]:
+    def _settle(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
         """Run the statement until it has an outcome."""
-        text, contention = write.parsed.text, self._contention
-        if isinstance(write.parsed.control, ast.AlterSystem) and write.parsed.control.name == HISTORY_RETENTION:
-            return (yield from alter_retention(self._runner.session_id, write, write.parsed.control))
-        is_for_lane = to_lane_at_once = (
-            contention.expects_loss(text)
-            and self._may_enter_lane(write)
-            and self._runner.has_known_columns(write.request, write.parsed, view)
-        )
-        attempt = 1
-        while True:
-            if not to_lane_at_once:
-                outcome = yield from self._attempt(write, view)
-                if not isinstance(outcome, Conflicted):
-                    return outcome
-                is_for_lane = self._may_enter_lane(write) and contention.lost(text)
-            settled: Done | Outcome | None = (yield from self._run_in_lane(write)) if is_for_lane else None
-            if settled is None and write.areas:
-                settled = yield from self._run_first(write)
-            if settled is not None and not isinstance(settled, Conflicted):
-                return settled
-            to_lane_at_once = False
-            attempt += 1
-            yield Backoff(attempt)
-            view = yield from open_view(OpenView(write.request.floor))
-
-    def _may_enter_lane(self, write: Write) -> bool:
-        """Whether the lane accepts the statement. It knows the session's role, but no other database or settings."""
-        standing = self._runner.standing
-        is_usual = (
-            standing.database == FIRST_NAME
-            and not standing.state.settings.is_read_only
-            and standing.state.settings.styles is USUAL_STYLES
-            and standing.time_zone is UTC
-            and standing.interval_style == USUAL_STYLE
-            and standing.search_path == read_path(DEFAULT_PATH, standing.identity.role)
-        )
-        return is_usual and may_enter(write.request, write.parsed)
-
-    def _run_in_lane(self, write: Write) -> Steps[Outcome | None]:
-        """The outcome of the statement in the lane; None if the lane does not accept it."""
-        text = write.parsed.text
-        who = encode_identity(self._runner.standing.identity)
-        request = replace(write.request, floor=write.floor, state=who, transaction=None)
-        match (yield from run_in_lane(request)):
-            case LaneSettled(outcome, had_company, numbers):
-                self._contention.was_in_lane(text, had_company=had_company)
-                last = self._runner.standing.last_numbers = write.numbers.copy()
-                for sequence, number in zip(numbers[::2], numbers[1::2], strict=True):
-                    last.pop(sequence, None)
-                    last[sequence] = number
-                return outcome
-            case LaneRefusal.UNFIT:
-                self._contention.refused(text)
-                return None
-            case LaneRefusal.MAYBE_EXECUTED:
-                write.is_retry = write.is_unsure = True
-        return Conflicted(b"")
-
-    def _run_first(self, write: Write) -> Steps[Done | Outcome]:
-        """Run the statement with precedence, so that nobody can change what its failed attempts have read."""
-        head_start = yield from go_first(write.areas)
-        return (yield from self._attempt(write, head_start.view, head_start))
-
-    def _attempt(self, write: Write, view: ReadView, head_start: HeadStart | None = None) -> Steps[Done | Outcome]:
-        """Run the statement on a view.
-
-        If it proposes nothing, and the view turns out to be stale, it runs once more on a fresh view. If that view is
-        stale too, the result is a conflict.
-        """
-        request = write.request
-        is_fresh = False
-        while True:
-            stored = stored_outcome(
-                view, self._runner.session_id, request.sequence, floor=write.floor if write.is_retry else None
-            )
-            if stored is not None:
-                return stored
-            transaction = self._runner.transaction(view)
-            self._runner.standing.last_numbers = write.numbers.copy()
-            answer: WriteResult | SqlError
+        runner, control = self._runner, write.parsed.control
+        if isinstance(control, ast.AlterSystem) and control.name == HISTORY_RETENTION:
+            return (yield from alter_retention(runner.session_id, write, control))
+        standing, deadlocks = runner.standing, 0
+        numbers, level = standing.last_numbers, Level.SERIALIZABLE
+        for attempt in count(1):
+            standing.last_numbers = numbers
             try:
-                answer = self._runner.collect(request, write.parsed, transaction, self._runner.now())
-            except IndexTooBigError as needed:
-                yield from IndexBuild(needed, transaction.database, self._random).run()
-                view = yield from open_view(OpenView(request.floor))
-                continue
-            except NumbersNeeded as needed:
-                drawn = yield from self._runner.draw_numbers(needed)
-                view = yield from open_view(OpenView(max(request.floor, drawn)))
-                continue
-            except SqlError as error:
-                answer = error
-            if write.is_retry or not (isinstance(answer, SqlError) or not transaction.writes):
-                session = self._runner.session_id
-                outcome = yield from propose(session, request.sequence, write.floor, transaction, answer, head_start)
-                if isinstance(outcome, Conflicted):
-                    write.areas |= transaction.reads.areas()
-                elif isinstance(outcome, Committed) and not outcome.replayed and isinstance(answer, WriteResult):
-                    return Done(answer, outcome.version)
+                outcome = yield from self._attempt(write, view, level, is_first=attempt == 1)
+            except DeadlockError:
+                standing.locks.release_all()
+                if (deadlocks := deadlocks + 1) == _MOST_DEADLOCKS:
+                    raise
+                outcome = None
+            if isinstance(outcome, Refused) and is_forgotten(outcome) and not write.is_retry:
+                raise SessionForgottenError("the session was idle for so long that the cluster has forgotten it")
+            if outcome is not None:
                 return outcome
+            if runner.level_of(standing.isolation) is not Level.SERIALIZABLE:
+                level = Level.READ_COMMITTED  # One statement has one view anyway.
+            elif attempt > 1:
+                yield from standing.locks.acquire(fences(write.touched))
             view = yield from open_view(OpenFreshView())
-            if self._still_holds(request, transaction, view):
-                if isinstance(answer, SqlError):
-                    raise answer
-                return Done(answer, view.version)
-            if is_fresh:
-                write.areas |= transaction.reads.areas()
-                return Conflicted(b"")
-            is_fresh = True
+        unreachable("the loop ends with an outcome")
 
-    def _still_holds(self, request: StatementRequest, transaction: Transaction, fresh: ReadView) -> bool:
-        """Whether everything that the transaction read is the same in the fresh view, and there is still no outcome.
+    def _attempt(
+        self, write: Write, view: ReadView, level: Level, *, is_first: bool
+    ) -> Steps[_Done | Committed | Refused | None]:
+        """Run the statement on a view, which is fresh unless the attempt is the first. None means: run it again."""
+        runner, request, submission = self._runner, write.request, write.submission
+        floor = submission.floor if write.is_retry else None
+        if (stored := stored_outcome(view, runner.session_id, request.sequence, floor=floor)) is not None:
+            return stored
+        try:
+            coordinator = runner.coordinator(runner.transaction(view), level)
+        except SqlError:
+            if is_first:  # The database may be newer than the view.
+                return None
+            raise
+        transaction = coordinator.transaction
+        answer: Collected | SqlError
+        try:
+            work = partial(self._run, write)
+            answer = yield from runner.locked(coordinator, work, None, is_optimistic=is_first)
+        except IndexTooBigError as needed:
+            runner.standing.locks.release_all()
+            yield from IndexBuild(needed, transaction.database, self._random, runner.standing.locks).run()
+            return None
+        except (DeadlockError, LockNotAvailableError):
+            raise
+        except SqlError as error:
+            answer = error
+        if transaction.writes or write.is_retry:
+            return (yield from self._propose(write, coordinator, answer))
+        if is_first and not (yield from self._is_current(request, transaction)):
+            return None
+        if isinstance(answer, SqlError):
+            raise answer
+        return _Done(answer, transaction.version)
 
-        False if its view is older than the watermark: the tombstones that would show a deletion may be gone.
-        """
-        if fresh.version == transaction.view.version:
-            return True
-        return (
-            transaction.view.version >= watermark(fresh)
-            and conflict(fresh.tree, transaction.view.version, transaction.reads) is None
-            and stored_outcome(fresh, self._runner.session_id, request.sequence) is None
-        )
+    def _run(self, write: Write, transaction: Transaction) -> Collected:
+        result = self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
+        if result.batches and (transaction.writes or write.is_retry):
+            result.at_once()  # A result that cannot be stored fails before its statement locks anything.
+        return result
+
+    def _propose(
+        self, write: Write, coordinator: Coordinator, answer: Collected | SqlError
+    ) -> Steps[_Done | Committed | Refused | None]:
+        transaction = coordinator.transaction
+        self._runner.before_commit(transaction)
+        result = answer if isinstance(answer, SqlError) else answer.at_once()
+        newest = yield from open_view(OpenView(transaction.version))
+        outcome: object = None
+        if coordinator.level is not Level.SERIALIZABLE or Guard(transaction.version, transaction.reads).holds(newest):
+            try:
+                outcome = yield from coordinator.commit(write.submission, encode_result(result), waits=False)
+            except SerializationFailureError as error:
+                if isinstance(error, DeadlockError):
+                    raise
+        if isinstance(outcome, Committed) and not outcome.replayed and isinstance(result, WriteResult):
+            return _Done(result, outcome.version)
+        if isinstance(outcome, Committed | Refused):
+            return outcome
+        write.touched = {
+            key for key in chain(transaction.reads.starts(), transaction.writes.values) if key[:1] != CATALOG
+        }
+        return None
+
+    def _is_current(self, request: StatementRequest, transaction: Transaction) -> Steps[bool]:
+        """Whether everything that the transaction read is the same in a fresh view, and there is still no outcome."""
+        fresh = yield from open_view(OpenFreshView())
+        if not Guard(transaction.version, transaction.reads).holds(fresh):
+            return False
+        transaction.see(fresh)
+        return stored_outcome(fresh, self._runner.session_id, request.sequence) is None

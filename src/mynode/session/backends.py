@@ -32,7 +32,7 @@ _STATES: Final = {
 }
 _WAIT_EVENTS: Final = {
     "Lock": ("Lock", "transactionid"),
-    "Claim": ("Lock", "transactionid"),
+    "RunInBatch": ("IPC", "SyncRep"),
     "Sleep": ("Timeout", "PgSleep"),
     "Emit": ("Client", "ClientWrite"),
     "Propose": ("IPC", "SyncRep"),

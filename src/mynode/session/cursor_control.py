@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import assert_never
 
 from mynode.base.sql_errors import NoActiveTransactionError
@@ -12,7 +13,7 @@ from mynode.session.runner import Runner
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement
-from mynode.sql.execution.context import Execution
+from mynode.sql.execution.context import Execution, Memory
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import FetchFrom
 
@@ -67,8 +68,12 @@ class CursorControl:
         self._cursors.add_outliving({control.name: cursor})
 
     def _open(self, request: StatementRequest, query: ParsedStatement, block: TransactionBlock) -> Steps[Cursor]:
-        transaction = yield from self._runner.opened(block)
-        return self._runner.cursor(request, query, transaction.at_present(), block.now)
+        coordinator = yield from self._runner.opened(block)
+        if not self._runner.only_reads(request, query, coordinator.transaction):  # All its rows are locked at once.
+            work = partial(self._runner.collect, request, query, block.now)
+            result = yield from self._runner.locked(coordinator, work, block)
+            return Cursor(result.again(), result.columns, Memory())
+        return self._runner.cursor(request, query, coordinator.transaction.at_present(), block.now)
 
     # --- portals -----------------------------------------------------------------------------------------------------
 

@@ -1,74 +1,23 @@
-"""The effects that a `Session`, or the `Lane`, yields to its actor, and the results that it gets for them."""
+"""The effects that a `Session` yields to its actor, in addition to those of `transactions.effects`."""
 
 from __future__ import annotations
 
 from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.ids import NodeId, ProposalId, Version
-from mynode.machine.commands import Command
-from mynode.machine.outcomes import Outcome
-from mynode.mvcc.keyspace import Areas
-from mynode.mvcc.view import ReadView
-from mynode.session.api import StatementReply, StatementRequest
-from mynode.session.claims_api import ClaimResponse, ClaimWait
-from mynode.session.lane_api import LaneAnswer
+from mynode.base.ids import NodeId, ProposalId
+from mynode.session.api import StatementReply
+from mynode.session.batch_messages import Job
+from mynode.transactions.effects import Lock as Lock
+from mynode.transactions.effects import OpenFreshView as OpenFreshView
+from mynode.transactions.effects import OpenView as OpenView
+from mynode.transactions.effects import Propose as Propose
 
 
-class OpenView(Frozen):
-    """Asks for the newest view of this node, at least of version `at_least`. No round trip. Result: a `ReadView`."""
+class RunInBatch(Frozen):
+    """Hands a job to the batcher on the leader. Result: a `BatchAnswer`, within a bounded time."""
 
-    at_least: Version
-
-
-class OpenFreshView(Frozen):
-    """Asks for a view with every write that any node has acknowledged so far (read index). Result: a `ReadView`."""
-
-
-class GoFirst(Frozen):
-    """Asks for precedence over all proposals that write into these areas. Result: a `HeadStart`.
-
-    Precedence lasts until the next proposal or the end of the steps, but only for a short time.
-    """
-
-    areas: Areas
-
-
-class HeadStart(Frozen):
-    """A view, and the id that `Propose` must use. Data in the areas normally stays unchanged until that proposal."""
-
-    proposal: ProposalId
-    view: ReadView
-
-
-class Propose(Frozen):
-    """Puts a command into the raft log. Result: its `Outcome`, when it is applied on this node.
-
-    `trace` is the proposal's id if it is traced; otherwise the node chooses one.
-    """
-
-    command: Command
-    head_start: HeadStart | None = None
-    trace: ProposalId | None = None
-
-
-class RunInLane(Frozen):
-    """Runs a statement in the hot lane on the leader's node. Result: a `LaneAnswer`, within a bounded time."""
-
-    request: StatementRequest
-
-
-class Claim(Frozen):
-    """Claims rows for the open transaction, until it ends. Result: a `ClaimResponse`.
-
-    `patience_ms` limits the wait for other transactions (0: no limit). After that, the step gets
-    `LockNotAvailableError`.
-    """
-
-    keys: tuple[bytes, ...]
-    is_shared: bool
-    wait: ClaimWait
-    patience_ms: int
+    job: Job
 
 
 class Limit(Frozen):
@@ -108,6 +57,6 @@ class Emit(Frozen):
 
 
 SessionEffect: TypeAlias = (
-    OpenView | OpenFreshView | GoFirst | Propose | RunInLane | Claim | Limit | Backoff | CollectMarks | Emit
+    OpenView | OpenFreshView | Lock | Propose | RunInBatch | Limit | Backoff | CollectMarks | Emit
 )
-Answer: TypeAlias = ReadView | HeadStart | Outcome | LaneAnswer | ClaimResponse | CollectedMarks | None
+Answer: TypeAlias = object

@@ -1,40 +1,48 @@
 """Explicit transactions, from BEGIN to COMMIT or ROLLBACK.
 
-- The first statement opens a fresh view. All statements read this view and the transaction's own writes.
-- COMMIT proposes all reads and writes as one entry, with the sequence number of the COMMIT. After a conflict, the
-  client gets the error 40001, because only the client can run the statements again.
-- COMMIT of a transaction without writes proposes nothing and cannot conflict. All its reads come from one version,
-  which contains every transaction acknowledged before the first statement. So in the serial order it comes directly
-  after this version, between its first statement and its end, as strict serializability requires.
-- Before COMMIT, nothing has left the session. If the client disappears, the node stops or the transaction times out,
-  dropping the object is the rollback.
+- A query reads the view that its level gives it (`transactions.coordinator`), and the transaction's own writes. Any
+  other statement also acquires locks.
+- COMMIT proposes all writes, and the reads that the level validates, as one entry with the sequence number of the
+  COMMIT. After a conflict, the client gets the error 40001, because only the client can run the statements again.
+- COMMIT of a transaction without writes proposes nothing and cannot conflict. At SERIALIZABLE all its reads come from
+  one version, which contains every transaction acknowledged before the first statement. So in the serial order it comes
+  directly after this version, between its first statement and its end, as strict serializability requires.
+- Before COMMIT, nothing but locks has left the session. If the client disappears, the node stops or the transaction
+  times out, dropping the object and its locks is the rollback.
 """
 
 from __future__ import annotations
 
-from typing import Final, assert_never
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Final, TypeVar, assert_never
 
 from mynode.base.sql_errors import (
     ActiveTransactionError,
+    DeadlockError,
     FeatureNotSupportedError,
     NoActiveTransactionError,
     SerializationFailureError,
     SqlError,
 )
-from mynode.machine.outcomes import Committed, Conflicted, stored_outcome
+from mynode.machine.outcomes import Committed, Conflicted, Refused, stored_outcome
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.counters import NumbersNeeded
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
+from mynode.session.cursors import Cursor
 from mynode.session.effects import Backoff, Emit, OpenView
 from mynode.session.runner import Runner, as_of
-from mynode.session.standing import Standing
-from mynode.session.steps import Steps, WriteResult, is_forgotten, open_view, propose
+from mynode.session.settings import Settings
+from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, is_forgotten, open_view, store_error
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast
+from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 
 BEGUN: Final = WriteResult(Completion("BEGIN", -1))
 COMMITTED: Final = WriteResult(Completion("COMMIT", -1))
+ROLLED_BACK: Final = WriteResult(Completion("ROLLBACK", -1))
+ENCODED_COMMIT: Final = encode_result(COMMITTED)
+T = TypeVar("T")
 _RUN_AGAIN: Final = "Run the whole transaction again; it may then succeed."
 _ACTIVE: Final = "there is already a transaction in progress"
 _NOT_ACTIVE: Final = "there is no transaction in progress"
@@ -57,20 +65,30 @@ class ExplicitTransactions:
             raise FeatureNotSupportedError(
                 "AS OF SYSTEM TIME is not supported inside a transaction", position=when.position
             )
-        transaction = yield from self._runner.opened(block)
-        if parsed.is_read_only:
-            yield from self._runner.stream(request, parsed, transaction, block.now)
+        runner = self._runner
+        coordinator = yield from runner.opened(block, takes_snapshot=not isinstance(parsed.ast, ast.LockTable))
+        if runner.only_reads(request, parsed, coordinator.transaction) and not isinstance(
+            parsed.ast, ast.SetConstraints
+        ):
+            yield from runner.stream(request, parsed, coordinator.transaction, block.now)
             return
-        while True:
-            savepoint, numbers = transaction.writes.savepoint(), self._standing.last_numbers.copy()
-            try:
-                return (yield from self._runner.stream(request, parsed, transaction, block.now))
-            except NumbersNeeded as needed:
-                transaction.writes.rollback_to(savepoint)
-                self._standing.last_numbers = numbers
-                yield from self._runner.draw_numbers(needed)
-            finally:
-                transaction.writes.release(savepoint)
+        result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now), block)
+        yield from runner.send(request, coordinator.transaction.version, result.columns, result.again())
+
+    def locked(
+        self,
+        coordinator: Coordinator,
+        parsed: ParsedStatement,
+        work: Callable[[Transaction], T],
+        block: TransactionBlock,
+    ) -> Steps[T]:
+        """See `Runner.locked`. Programs for a cluster without isolation levels expect only 40001 from a write."""
+        try:
+            return (yield from self._runner.locked(coordinator, work, block))
+        except DeadlockError as error:
+            if self._standing.state.settings.has_levels or isinstance(parsed.ast, ast.Query | ast.LockTable):
+                raise
+            raise serialization_failure(coordinator.level, "a deadlock") from error
 
     def control(self, request: StatementRequest, control: ast.TransactionControl) -> Steps[None]:
         """Run BEGIN, COMMIT, ROLLBACK or a savepoint statement. For warnings that can be errors, see `_in_vain`."""
@@ -94,7 +112,8 @@ class ExplicitTransactions:
             case ast.Savepoint(name=name):
                 block = self._standing.block_for("SAVEPOINT")
                 block.check_usable()
-                yield from self._runner.opened(block)
+                if block.coordinator is None:
+                    yield from self._runner.opened(block, takes_snapshot=False)
                 block.savepoint(name, self._standing.state.settings)
                 yield self._runner.done(request, WriteResult(Completion("SAVEPOINT", -1)), request.floor)
             case ast.RollbackTo(name=name):
@@ -139,47 +158,67 @@ class ExplicitTransactions:
     def _commit(self, request: StatementRequest, chains: bool) -> Steps[None]:
         """Commit and end the transaction. After any error except 40003 (outcome unknown), it is rolled back."""
         holding = self._standing.cursors.take_holding()
-        block, settings = self._standing.block, self._standing.end_block()
+        block, settings = self._standing.block, self._standing.end_block(keeps_locks=True)
+        try:
+            reply = yield from self._end(request, block, settings, holding, chains)
+        finally:
+            self._standing.locks.release_all()
+        yield reply
+
+    def _end(
+        self,
+        request: StatementRequest,
+        block: TransactionBlock | None,
+        settings: Settings,
+        holding: Mapping[str, Cursor],
+        chains: bool,
+    ) -> Steps[Emit]:
         if request.is_retry and request.transaction != 0 and (block is None or not block.can_time_out):
             if chains:
                 self._standing.block = TransactionBlock.lost(request.transaction or 0, self._standing.state.settings)
-            yield from self._settle_commit(request)
-            return
+            return (yield from self._settle_commit(request))
         if block is None and chains:
             raise NoActiveTransactionError("COMMIT AND CHAIN can only be used in transaction blocks")
         if block is None:
             hint = "Start one with BEGIN. An earlier one may have been lost with its node."
-            yield self._in_vain(request, "COMMIT", NoActiveTransactionError(_NOT_ACTIVE, hint=hint))
-            return
+            return self._in_vain(request, "COMMIT", NoActiveTransactionError(_NOT_ACTIVE, hint=hint))
         if block.status is TransactionStatus.FAILED:
             block.check_not_timed_out()
             self._continue(block, chains)
-            yield self._runner.done(request, WriteResult(Completion("ROLLBACK", -1)), request.floor)
-            return
+            return self._runner.done(request, ROLLED_BACK, request.floor)
         for cursor in holding.values():
             cursor.keep_all()
-        transaction = block.transaction
-        if transaction is None or not transaction.writes:
-            self._standing.commit(settings, holding)
-            self._continue(block, chains)
-            yield self._runner.done(request, COMMITTED, request.floor if transaction is None else transaction.version)
-            return
-        yield from self._runner.check_deferred(block)
-        self._runner.before_commit(transaction)
-        # No attempt at this COMMIT is older than the view, because the statement that opened the view was answered
-        # first.
-        floor = max(request.floor, transaction.version)
-        outcome = yield from propose(self._runner.session_id, request.sequence, floor, transaction, COMMITTED)
-        if isinstance(outcome, Conflicted):
-            raise lost_conflict(self._standing, outcome.key)
-        if is_forgotten(outcome) and not request.is_retry:
-            raise SerializationFailureError("the transaction was open for too long", hint=_RUN_AGAIN)
-        if isinstance(outcome, Committed):
-            self._standing.commit(settings, holding)
-            self._continue(block, chains)
-        yield self._runner.final(request, outcome)
+        coordinator, version = block.coordinator, request.floor
+        if coordinator is not None and coordinator.transaction.writes:
+            submission = self.submission_of(request, coordinator)
+            outcome = yield from conclusively(submission, self._propose(request, block, coordinator, submission))
+            if not isinstance(outcome, Committed) or outcome.result != ENCODED_COMMIT:
+                return self._runner.final(request, outcome)
+            version = outcome.version
+        elif coordinator is not None:
+            version = coordinator.transaction.version
+        self._standing.commit(settings, holding)
+        self._continue(block, chains)
+        return self._runner.done(request, COMMITTED, version)
 
-    def _settle_commit(self, request: StatementRequest) -> Steps[None]:
+    def submission_of(self, request: StatementRequest, coordinator: Coordinator) -> Submission:
+        """No attempt at a COMMIT is older than the view, because the statement that opened it was answered first."""
+        return self._runner.submission_of(request, max(request.floor, coordinator.transaction.version))
+
+    def _propose(
+        self, request: StatementRequest, block: TransactionBlock, coordinator: Coordinator, submission: Submission
+    ) -> Steps[Committed | Refused]:
+        yield from self._runner.check_deferred(block)
+        if self._standing.temporary is not None:
+            self._runner.before_commit((yield from self._runner.opened(block)).transaction)
+        outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)
+        if not isinstance(outcome, Committed | Refused):
+            raise lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
+        if is_forgotten(outcome) and not (request.is_retry or submission.is_unsure):
+            raise lost_conflict(coordinator.level, is_too_old=True)
+        return outcome
+
+    def _settle_commit(self, request: StatementRequest) -> Steps[Emit]:
         """Find the outcome of a COMMIT whose reply was lost because its node or connection failed.
 
         The writes of the transaction are lost with its session, so they cannot be proposed again. But the entry of the
@@ -204,21 +243,22 @@ class ExplicitTransactions:
         attempt = 1
         while True:
             outcome = stored_outcome(view, self._runner.session_id, request.sequence, floor=request.floor) or (
-                yield from propose(self._runner.session_id, request.sequence, request.floor, Transaction(view), lost)
+                yield from store_error(Submission(self._runner.session_id, request.sequence, request.floor), lost, view)
             )
             if not isinstance(outcome, Conflicted):
-                yield self._runner.final(request, outcome)
-                return
+                return self._runner.final(request, outcome)
             attempt += 1  # this node is far behind: its view is too old to be validated
             yield Backoff(attempt)
             view = yield from open_view(OpenView(request.floor))
 
 
-def lost_conflict(standing: Standing, key: bytes) -> SerializationFailureError:
-    """Note that a COMMIT has lost a conflict (see `Conflicted.key`). Returns its error."""
-    standing.hot_tables.lost(key)
-    why = "a concurrent change" if key else "its age: too much has happened since it began"
-    return SerializationFailureError(f"could not serialize the transaction due to {why}", hint=_RUN_AGAIN)
+def lost_conflict(level: Level, *, is_too_old: bool = False) -> SerializationFailureError:
+    """The error of a COMMIT whose reads have changed."""
+    if is_too_old:
+        return serialization_failure(level, "the transaction's age: too much has happened since it began")
+    if level is Level.SERIALIZABLE:
+        return serialization_failure(level, "read/write dependencies among transactions")
+    return serialization_failure(level)
 
 
 def _warning(error: SqlError) -> Notice:

@@ -23,11 +23,12 @@ from typing import Final
 from mynode.base.errors import NodeBusyError, NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import Version
 from mynode.base.limits import INDEX_BATCH_ROWS
-from mynode.base.sql_errors import SqlError, UndefinedObjectError
-from mynode.machine.outcomes import Committed, Conflicted, Outcome, Refused
+from mynode.base.sql_errors import DeadlockError, SqlError, UndefinedObjectError
+from mynode.machine.outcomes import Committed, Refused
 from mynode.mvcc.keyspace import DatabaseId
+from mynode.mvcc.locks import ACCESS_EXCLUSIVE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import current_table
+from mynode.relation.catalog import Catalog, changes_catalog, current_table
 from mynode.relation.index_build import (
     IndexTooBigError,
     add_batch,
@@ -38,11 +39,14 @@ from mynode.relation.index_build import (
     progress,
     unfinished,
 )
+from mynode.relation.keys import changed_key, row_prefix
 from mynode.relation.schema import Index, Table
 from mynode.relation.sorted_run import SortedRun
 from mynode.session.api import Completion
 from mynode.session.effects import Backoff, OpenView
-from mynode.session.steps import Steps, WriteResult, open_view, propose
+from mynode.session.steps import Steps, WriteResult, encode_result, open_view
+from mynode.transactions.coordinator import Coordinator, Level, Submission
+from mynode.transactions.held_locks import HeldLocks
 
 _DONE: Final = WriteResult(Completion("", -1))
 
@@ -50,7 +54,8 @@ _DONE: Final = WriteResult(Completion("", -1))
 class IndexBuild:
     """The steps in which one session builds one index."""
 
-    def __init__(self, needed: IndexTooBigError, database: DatabaseId, random: Random) -> None:
+    def __init__(self, needed: IndexTooBigError, database: DatabaseId, random: Random, locks: HeldLocks) -> None:
+        self._locks = locks
         self._table = needed.table.key
         self._database = database
         self._draft = needed.draft
@@ -88,7 +93,7 @@ class IndexBuild:
                 return
             else:
                 violation = self._add_batch(transaction, table, index)
-            outcome = yield from self._propose(transaction)
+            outcome = yield from self._propose(transaction, table)
             if isinstance(outcome, Committed):
                 if violation is not None:
                     raise violation
@@ -125,19 +130,23 @@ class IndexBuild:
             return error
         return None
 
-    def _propose(self, transaction: Transaction) -> Steps[Committed | None]:
+    def _propose(self, transaction: Transaction, table: Table) -> Steps[Committed | None]:
         """Returns None if the step must be taken again on a newer view. It may have been applied even then."""
         self._sequence += 1
+        locks, own = self._locks, (self._locks.session, self._locks.sequence)
+        locks.session, locks.sequence = self._session, self._sequence
         try:
-            outcome: Outcome = yield from propose(
-                self._session, self._sequence, transaction.view.version, transaction, _DONE
-            )
-        except (OutcomeUnknownError, NodeBusyError, NoQuorumError):
+            if changes_catalog(transaction):  # Open transactions that write the table must end first.
+                changed = changed_key(self._database)
+                yield from locks.acquire({changed: FOR_UPDATE, row_prefix(table.id): ACCESS_EXCLUSIVE})
+            coordinator = Coordinator(transaction, Level.SERIALIZABLE, locks, Catalog.load)
+            submission = Submission(self._session, self._sequence, transaction.version)
+            outcome = yield from coordinator.commit(submission, encode_result(_DONE), waits=False)
+        except (OutcomeUnknownError, NodeBusyError, NoQuorumError, DeadlockError):
             return None
-        match outcome:
-            case Refused():
-                raise outcome.to_error()
-            case Conflicted():
-                return None
-            case Committed():
-                return outcome
+        finally:
+            locks.release_all()
+            locks.session, locks.sequence = own
+        if isinstance(outcome, Refused):
+            raise outcome.to_error()
+        return outcome if isinstance(outcome, Committed) else None

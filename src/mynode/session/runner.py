@@ -10,17 +10,18 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import datetime
 from random import Random
+from typing import Final, TypeVar
 
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ReadOnlyTransactionError, SqlError
 from mynode.machine.outcomes import Committed, Refused
-from mynode.mvcc.keyspace import FIRST_DATABASE, ROWS
+from mynode.mvcc.keyspace import FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME, read_catalog
-from mynode.relation.counters import Numbers, NumbersNeeded
+from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
@@ -39,9 +40,34 @@ from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
-from mynode.sql.execution.context import Execution, ExecutionContext
+from mynode.sql.execution.context import Execution, ExecutionContext, Memory
 from mynode.sql.syntax import ast
+from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.values.types import SqlType, python_types
+
+T = TypeVar("T")
+
+_LEVELS: Final = {level.value: level for level in Level}
+_STRONGEST: Final = Level.SERIALIZABLE
+
+
+class Collected(Frozen):
+    """The whole result of a statement, in the batches in which it can be sent."""
+
+    completion: Completion
+    columns: tuple[ColumnInfo, ...] = ()
+    batches: Sequence[list[Row]] = ()
+
+    def again(self) -> Execution:
+        """An execution that returns this result."""
+        yield from self.batches
+        return self.completion
+
+    def at_once(self) -> WriteResult:
+        """The result for the outcome table. Raises `ProgramLimitExceededError` if it is too large for that."""
+        result = WriteResult(self.completion, self.columns, [row for batch in self.batches for row in batch])
+        result.check_size()
+        return result
 
 
 class Runner:
@@ -51,9 +77,10 @@ class Runner:
         session_id: identifies the session in all messages and in the outcome table.
         now: the wall clock.
         standing: the session's transaction and state. Each final reply reports them.
+        submission: that of the last statement that was sent to the log or to the batcher.
     """
 
-    __slots__ = ("_engine", "_random", "now", "session_id", "standing")
+    __slots__ = ("_engine", "_random", "now", "session_id", "standing", "submission")
 
     def __init__(
         self,
@@ -67,19 +94,47 @@ class Runner:
         self.session_id = session_id
         self.now = now
         self.standing = standing
+        self.submission = Submission(session_id, 0, 0)
         self._engine = engine
         self._random = random
 
     # --- what a statement reads --------------------------------------------------------------------------------------
 
-    def opened(self, block: TransactionBlock) -> Steps[Transaction]:
-        """The block's transaction. Opens a view for it if it has none."""
-        if block.transaction is None:
+    def opened(self, block: TransactionBlock, *, takes_snapshot: bool = True) -> Steps[Coordinator]:
+        """The block's coordinator, with the view that its level gives to the next statement."""
+        coordinator = block.coordinator
+        if coordinator is None:
             view = yield from open_view(OpenFreshView())
-            return block.open(self.transaction(view, record_reads=not block.is_read_only))
-        if not block.holds_view:
-            block.see((yield from view_again(block.transaction)))
-        return block.transaction
+            transaction = self.transaction(view, record_reads=not block.is_read_only)
+            coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
+        elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
+            view = yield from open_view(OpenFreshView())
+            if not coordinator.move_to(view) and coordinator.transaction.record_reads:
+                raise serialization_failure(coordinator.level)
+            block.see(view)
+        elif not block.holds_view:
+            block.see((yield from view_again(coordinator.transaction)))
+        coordinator.may_move = not (block.has_snapshot and self.standing.cursors)
+        block.has_snapshot |= takes_snapshot
+        return coordinator
+
+    def level_of(self, isolation: str) -> Level:
+        """The level that a transaction gets if it asks for this one."""
+        return _LEVELS.get(isolation, Level.READ_COMMITTED) if self.standing.state.settings.has_levels else _STRONGEST
+
+    def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
+        """The coordinator for a new transaction."""
+        return Coordinator(transaction, level, self.standing.locks, self._engine.committed_catalog)
+
+    def submission_of(self, request: StatementRequest, floor: Version) -> Submission:
+        """The statement's submission. If it has come back from the batcher, it has one already."""
+        if self.submission.sequence != request.sequence or not self.submission.is_unsure:
+            self.submission = Submission(self.session_id, request.sequence, floor)
+        return self.submission
+
+    def is_unsure(self, request: StatementRequest) -> bool:
+        """Whether an entry of this statement may still be applied."""
+        return self.submission.is_unsure and self.submission.sequence == request.sequence
 
     def transaction(self, view: ReadView, *, record_reads: bool = True) -> Transaction:
         """A new transaction in the session's database. Raises `InvalidCatalogNameError` if the database was dropped."""
@@ -91,18 +146,48 @@ class Runner:
     def source(self) -> Steps[Transaction]:
         """The transaction for a read-only statement: the open transaction, or a new one on a fresh view."""
         if self.standing.block is not None:
-            return (yield from self.opened(self.standing.block))
+            return (yield from self.opened(self.standing.block)).transaction
         return self.transaction((yield from open_view(OpenFreshView())), record_reads=False)
 
     def check_deferred(self, block: TransactionBlock) -> Steps[None]:
         """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.check`."""
-        if block.deferral.has_notes:
-            transaction = yield from self.opened(block)
+
+        def check(transaction: Transaction) -> None:
             try:
                 self._engine.check_deferred(self._context(transaction, (), block.now), block.deferral)
             except SqlError as error:
                 hide_unreadable_rows(error, self._engine.catalog(transaction))
                 raise
+
+        if block.deferral.has_notes:
+            yield from self.locked((yield from self.opened(block)), check, block)
+
+    def locked(
+        self,
+        coordinator: Coordinator,
+        work: Callable[[Transaction], T],
+        block: TransactionBlock | None,
+        *,
+        is_optimistic: bool = False,
+    ) -> Steps[T]:
+        """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
+        standing = self.standing
+        numbers, state = standing.last_numbers, standing.state
+        deferral = None if block is None else block.deferral.snapshot()
+        runs = 0
+
+        def run(transaction: Transaction) -> T:
+            nonlocal runs
+            runs += 1
+            standing.last_numbers = numbers.copy()
+            if runs > 1 and block is not None and deferral is not None:
+                block.deferral = deferral.snapshot()
+            if standing.state is not state:
+                standing.state = state
+                standing.set_variables()
+            return work(transaction)
+
+        return coordinator.run(run, is_optimistic=is_optimistic)
 
     def check_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> None:
         """A query of the past needs its privileges both then and now. Raises `InsufficientPrivilegeError`."""
@@ -115,11 +200,6 @@ class Runner:
         schema = self.standing.temporary
         if schema is not None and transaction.writes:
             before_commit(transaction, self._engine.catalog(transaction), schema)
-
-    def draw_numbers(self, needed: NumbersNeeded) -> Steps[Version]:
-        """Reserve more numbers for an identity column. Returns the version with the reservation."""
-        yield from ()
-        raise needed
 
     def describe(
         self, request: StatementRequest, parsed: ParsedStatement, declared: Sequence[str | None]
@@ -167,7 +247,7 @@ class Runner:
         if block is None:
             transaction = self.transaction((yield from open_view(OpenView(request.floor))), record_reads=False)
         else:
-            transaction = yield from self.opened(block)
+            transaction = (yield from self.opened(block)).transaction
         context = self._context(transaction, request.parameters, self.now())
         values = self._engine.arguments(prepare, call, context)
         statement = self._engine.called(prepare, call)
@@ -193,10 +273,7 @@ class Runner:
     def stream(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> Steps[None]:
-        """Run a statement and send its rows as they come. This is for statements that do not wait for their commit.
-
-        Raises its `SqlError`, or `NumbersNeeded` before anything is sent.
-        """
+        """Run a statement and send its rows as they come. This is for queries without locks. Raises its `SqlError`."""
         run, prepared = self._started(request, parsed, transaction, now)
         yield from self.send(request, transaction.view.version, prepared.columns, run)
 
@@ -219,47 +296,28 @@ class Runner:
         yield Emit(self.last_reply(request, version, columns, held, completion))
 
     def collect(
-        self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
-    ) -> WriteResult:
-        """Run a statement whose rows, if it returns any, must wait until they are committed.
+        self, request: StatementRequest, parsed: ParsedStatement, now: datetime, transaction: Transaction
+    ) -> Collected:
+        """Run a statement whose rows must wait until it has its locks, or until it is committed.
 
-        Raises the statement's `SqlError`, `NumbersNeeded`, or `ProgramLimitExceededError` if the rows are too large for
-        the outcome table.
+        Raises the statement's `SqlError` or `QueryMemoryError`.
         """
         if isinstance(parsed.control, ast.AlterSystem):
-            return alter_system(transaction, parsed.control, self._engine.catalog(transaction))
-        if self.standing.state.settings.is_read_only:
+            return Collected(alter_system(transaction, parsed.control, self._engine.catalog(transaction)).completion)
+        if self.standing.block is None and self.standing.state.settings.is_read_only:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
-            return change_databases(transaction, parsed.control, self._engine.catalog(transaction))
+            catalog = self._engine.catalog(transaction)
+            return Collected(change_databases(transaction, parsed.control, catalog).completion)
         run, prepared = self._started(request, parsed, transaction, now)
-        rows: list[Row] = []
+        batches: list[list[Row]] = []
+        memory = Memory()
         while True:
             try:
-                rows += next(run)
+                batches.append(next(run))
             except StopIteration as stop:
-                result = WriteResult(stop.value, prepared.columns, rows)
-                result.check_size()
-                self.before_commit(transaction)
-                return result
-
-    def gather(
-        self,
-        request: StatementRequest,
-        parsed: ParsedStatement,
-        transaction: Transaction,
-        now: datetime,
-        passed_over: frozenset[bytes],
-    ) -> tuple[tuple[ColumnInfo, ...], list[Row]]:
-        """All rows of a query at once, except the skipped ones. Raises its `SqlError`, `QueryMemoryError`."""
-        prepared = self._prepared(request, parsed, transaction)
-        context = self._context(transaction, request.parameters, now)
-        context.passed_over = passed_over
-        rows: list[Row] = []
-        for batch in prepared.run(context):
-            context.memory.keep(batch)
-            rows += batch
-        return prepared.columns, rows
+                return Collected(stop.value, prepared.columns, batches)
+            memory.keep(batches[-1])
 
     def explained(self, text: str, view: ReadView) -> list[str]:
         """The lines of EXPLAIN for a statement whose parameters are not known. Raises an `SqlError`."""
@@ -274,30 +332,6 @@ class Runner:
         )
         return [str(line) for batch in run for (line,) in batch]
 
-    def changed_rows(
-        self, request: StatementRequest, parsed: ParsedStatement, trial: Transaction, now: datetime
-    ) -> set[bytes]:
-        """The keys of the rows that a statement would change, found by a trial run.
-
-        The set is empty if its tables are not hot, or if the trial fails: the real run will then report the error.
-        """
-        before = dict(trial.writes.values)
-        try:
-            prepared = self._prepared(request, parsed, trial)
-            if not self.standing.hot_tables.include(prepared.table_ids):
-                return set()
-            for _ in prepared.run(self._context(trial, request.parameters, now)):
-                pass
-        except (SqlError, NumbersNeeded):
-            return set()
-        after = trial.writes.values
-        return {key for key in with_pauses(after) if key[:1] == ROWS and after[key] is not before.get(key, key)}
-
-    @property
-    def lock_timeout_ms(self) -> int:
-        """How long the session waits for rows that others have claimed; 0: without a limit."""
-        return self.standing.state.settings.lock_timeout_ms
-
     def cursor(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> Cursor:
@@ -306,21 +340,9 @@ class Runner:
         context = self._context(transaction, request.parameters, now)
         return Cursor(prepared.run(context), prepared.columns, context.memory)
 
-    def calls_writer(self, request: StatementRequest, parsed: ParsedStatement, view: ReadView) -> bool:
-        """Whether a query calls a user-defined function that can write. Raises its `SqlError`."""
-        transaction = self.transaction(view, record_reads=False)
-        if not self._engine.catalog(transaction).routines or self.standing.state.settings.is_read_only:
-            return False
-        return not self._prepared(request, parsed, transaction).is_read_only
-
-    def has_known_columns(self, request: StatementRequest, parsed: ParsedStatement, view: ReadView) -> bool:
-        """Whether the statement still returns the columns that the client expects, if it expects any."""
-        if request.known_columns:
-            try:
-                self._prepared(request, parsed, self.transaction(view, record_reads=False))
-            except SqlError:
-                return False
-        return True
+    def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
+        """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""
+        return parsed.is_read_only and self._prepared(request, parsed, transaction).is_read_only
 
     def _prepared(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction

@@ -14,29 +14,26 @@ from math import inf
 from random import Random
 from typing import Final
 
-from mynode.base.errors import MyNodeError, SnapshotTooOldError
-from mynode.base.ids import SessionId, Version
-from mynode.base.invariant import unreachable
+from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
+from mynode.base.ids import SessionId
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
-from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
+from mynode.session.api import Completion, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
 from mynode.session.effects import Limit, OpenView
-from mynode.session.explicit import BEGUN, COMMITTED, ExplicitTransactions
-from mynode.session.locking import Locking, has_read_first, locks
+from mynode.session.explicit import ExplicitTransactions
 from mynode.session.runner import Runner, as_of
-from mynode.session.settings import SERIALIZABLE
-from mynode.session.short import BEGINS, COMMITS, Shortcut, Way, is_small
+from mynode.session.short import SharedReads
+from mynode.session.short_statements import BEGINS, ENDS, ShortStatements, ShortSteps
 from mynode.session.standing import Standings
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
-from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
@@ -87,17 +84,16 @@ class Session:
         self.standing = standings.new(user, user_id)
         runner = Runner(session_id, engine=engine, now=now, random=random, standing=self.standing)
         self._runner = runner
-        self._shortcut: Shortcut | None = None
-        """For the open transaction, until a statement takes the usual way."""
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner)
         self._cursors = CursorControl(runner)
-        self._locking = Locking(runner)
+        self._short = ShortStatements(runner, self._explicit, engine, random)
+        self.standing.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)
 
     def end(self) -> None:
         """Call this after the last statement. It releases the view, because this object may stay in memory for long."""
-        self._shortcut = self.standing.block = None
+        self.standing.block = None
         self.standing.end()
 
     @property
@@ -138,7 +134,6 @@ class Session:
 
         The next statement fails with `why`. Call this between two statements.
         """
-        self._shortcut = None
         self.standing.end_transaction(why)
 
     @property
@@ -167,7 +162,8 @@ class Session:
 
     def began(self, request: StatementRequest) -> None:
         """Show the statement to other sessions."""
-        activity = self.standing.activity
+        activity, locks = self.standing.activity, self.standing.locks
+        locks.sequence, locks.timeout_ms = request.sequence, self.standing.state.settings.lock_timeout_ms
         activity.sql, activity.is_running = request.sql, True
 
     def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
@@ -192,7 +188,6 @@ class Session:
         Before the first step, the session already follows the client's request: see `Standing.follow`.
         """
         self.standing.follow(request.transaction)
-        self._shortcut = None
         self.began(request)
         return self._traced_steps(request) if self.standing.is_tracing else self._steps(request)
 
@@ -221,6 +216,7 @@ class Session:
                 view = yield from open_view(OpenView(request.floor))
                 standing.take_defaults(view, self._engine.catalog(view))
             standing.set_variables()
+            standing.locks.timeout_ms = standing.state.settings.lock_timeout_ms
             if (timeout_ms := standing.timeout_ms) is not None:
                 yield Limit(timeout_ms)
             parsed = self._engine.parse(request.sql)
@@ -244,6 +240,9 @@ class Session:
             error.__traceback__ = None  # The frames would hold the view and rows while the reply waits for the client.
             if isinstance(error, SnapshotTooOldError) and block is not None:
                 block.time_out(error)
+            if self._runner.is_unsure(request) and not isinstance(error, OutcomeUnknownError):
+                message = f"the statement was not confirmed and may still be applied: {error.message}"
+                error = OutcomeUnknownError(message, hint="Check whether it took effect before you run it again.")
             yield self._runner.error(request, error, retryable=error.retryable and not was_in_block)
 
     def _run(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
@@ -259,16 +258,12 @@ class Session:
                 return self._cursors.run(request, parsed, control)
             return self._state_control.run(request, parsed, control)
         if block is not None:
-            if locks(parsed):
-                return self._locking.run(request, parsed, block)
             if request.portal is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only:
                 return self._cursors.portal(request, parsed, request.portal, block)
-            if standing.hot_tables and isinstance(parsed.ast, ast.Update | ast.Delete):
-                return self._run_with_claims(request, parsed, block)
             return self._explicit.run(request, parsed, block)
-        if parsed.is_read_only:
-            if locks(parsed) and as_of(parsed) is None:
-                return self._locking.run_alone(request, parsed, standing.state.settings)
+        if isinstance(parsed.ast, ast.LockTable) and parsed.ast.mode != "ACCESS SHARE":
+            standing.block_for("LOCK TABLE")
+        if parsed.is_read_only or as_of(parsed) is not None:
             return self._autocommit.read(request, parsed)
         if standing.state.settings.is_read_only and isinstance(parsed.ast, ast.Query) and not request.is_retry:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there.
@@ -286,16 +281,10 @@ class Session:
         rows = yield from collect(trace)
         yield self._runner.done(request, WriteResult(Completion("EXPLAIN", -1), COLUMNS, rows), request.floor)
 
-    def _run_with_claims(
-        self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock
-    ) -> Steps[None]:
-        yield from self._locking.claim_changes(request, parsed, block)
-        yield from self._explicit.run(request, parsed, block)
-
-    # --- the shortcut: see `session.short` ----------------------------------------------------------------------------
+    # --- in a batch: see `session.short` ------------------------------------------------------------------------------
 
     def if_short(self, request: StatementRequest) -> StatementCounts | None:
-        """The statement's counts, if it should try the shortcut. Never in a transaction that has failed or is lost."""
+        """The statement's counts, if it should be tried in a batch. Never in a failed or lost transaction."""
         standing, sql = self.standing, request.sql
         if request.is_retry or request.more or request.portal or not request.timeout_ms or standing.temporary:
             return None
@@ -305,76 +294,18 @@ class Session:
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
             return None
         counts = self._standings.statistics.known(sql) if len(sql) <= SHORT_STATEMENT_CHARS else None
-        if counts is None or (counts.kind == "other" and sql not in (COMMITS if block else BEGINS)):
+        if counts is None or (counts.kind == "other" and sql not in (ENDS if block else BEGINS)):
             return None
         if counts.detours:
             counts.detours -= 1
             return None
         return counts
 
-    def way_of(self, counts: StatementCounts) -> Way | None:
-        """How a statement that has passed `if_short` runs; None if it must take the usual way after all."""
-        block = self.standing.block
-        if block is None:
-            if self.standing.state.settings.is_read_only and counts.kind != "select":
-                return None
-            return "at once" if counts.kind == "other" else "autocommit"
-        transaction = block.transaction
-        if counts.kind != "other":
-            return "at once" if block.holds_view else "open" if transaction is None else None
-        if block.deferral.has_notes or self.standing.cursors:
-            return None
-        if transaction is None or not transaction.writes:
-            return "at once"
-        return "commit" if is_small(transaction) else None
+    def run_short(self, request: StatementRequest, counts: StatementCounts, shared: SharedReads) -> ShortSteps:
+        """The steps of a statement that has passed `if_short`. If they return None, `execute` must run it."""
+        self.began(request)
+        return self._short.run(request, counts, shared)
 
-    def open(self, view: ReadView) -> None:
-        """Give the transaction its first view. Raises `InvalidCatalogNameError` if its database was dropped."""
-        block = self.standing.block or unreachable("only a transaction is opened")
-        block.open(self._runner.transaction(view, record_reads=not block.is_read_only))
-
-    def shortcut(self, view: ReadView, *, writes: bool) -> Shortcut:
-        """The shortcut for a group, with a new transaction in this session's database."""
-        transaction = self._runner.transaction(view, record_reads=writes)
-        return Shortcut(self._engine, transaction, self._runner.now(), self._runner.now, self._random)
-
-    def run_short(self, request: StatementRequest, counts: StatementCounts) -> StatementReply | None:
-        """Run a statement whose way is "at once". Returns its only reply, or None if it must take the usual way."""
-        standing = self.standing
-        block = standing.block
-        if block is None:
-            self._explicit.begin(request.sequence, SERIALIZABLE if SERIALIZABLE in request.sql.lower() else None)
-            return self.short_reply(request, BEGUN, request.floor)
-        if counts.kind == "other" or block.transaction is None:
-            return self.short_reply(
-                request, COMMITTED, block.transaction.version if block.transaction else request.floor
-            )
-        transaction, hot = block.transaction, standing.hot_tables
-        if self._shortcut is None:
-            self._shortcut = Shortcut(self._engine, transaction, block.now, self._runner.now, self._random)
-        if counts.kind == "select":
-            result = self._shortcut.read(standing, request)
-        elif block.is_read_only or (hot and counts.kind != "insert" and not has_read_first(transaction, hot)):
-            return None
-        else:
-            result = self._shortcut.write(standing, request)
-        if result is None:
-            counts.has_failed()
-            return None
-        return self.short_reply(request, result, transaction.version)
-
-    def short_reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
-        """End a statement that has taken the shortcut. Returns its reply."""
-        if result is COMMITTED:
-            self._shortcut = None
-            self.standing.use(self.standing.end_block())
-        return self._runner.last_reply(request, version, result.columns or None, result.rows, result.completion)
-
-    def short_failure(self, request: StatementRequest, error: MyNodeError) -> StatementReply:
-        """End a statement whose group got no view or no outcome, or a COMMIT that has lost a conflict."""
-        block, self._shortcut = self.standing.block, None
-        if request.sql in COMMITS:
-            self.standing.end_block()
-        elif block is not None:
-            block.fail()
-        return self._runner.error(request, error, retryable=error.retryable and block is None).reply
+    def is_unsure(self, request: StatementRequest) -> bool:
+        """Whether the statement has come back from a batch that may still commit it."""
+        return self._runner.is_unsure(request)

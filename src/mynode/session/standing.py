@@ -25,6 +25,8 @@ from datetime import UTC, tzinfo
 from random import Random
 from typing import Final
 
+import msgpack
+
 from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationError, QueryMemoryError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
@@ -41,7 +43,6 @@ from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_ident
 from mynode.session.api import TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
-from mynode.session.hot_tables import HotTables
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
@@ -62,6 +63,7 @@ from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
+from mynode.transactions.held_locks import HeldLocks
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
@@ -72,7 +74,7 @@ _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than 
 
 
 class Standings:
-    """The standings of all sessions of a node. They share the memory for prepared statements, and the hot tables.
+    """The standings of all sessions of a node. They share the memory for prepared statements.
 
     Attributes:
         left_temporary: called when a session no longer uses its temporary tables.
@@ -83,7 +85,6 @@ class Standings:
         self.node_id = node_id
         self.left_temporary: Callable[[], None] = lambda: None
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
-        self.hot_tables = HotTables()
         self.statistics = Statistics(measures or Measures())
         self._all: set[Standing] = set()
         self.backends = Backends(node_id, self.statistics)
@@ -128,7 +129,7 @@ class Standing:
         block: the open transaction.
         state: the settings and the prepared statements.
         cursors: the open cursors.
-        hot_tables: the node's hot tables.
+        locks: the locks that it holds.
         last_numbers: what `currval` and `lastval` return, see `relation.counters.Numbers`. Another node does not know
             them.
         temporary: the schema of its temporary tables, once it has created one; see `relation.names`.
@@ -140,6 +141,7 @@ class Standing:
     """
 
     __slots__ = (
+        "_context",
         "_login",
         "_login_path",
         "_others",
@@ -151,8 +153,8 @@ class Standing:
         "backend",
         "block",
         "cursors",
-        "hot_tables",
         "last_numbers",
+        "locks",
         "meaning",
         "needs_defaults",
         "number",
@@ -168,7 +170,8 @@ class Standing:
         self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
         self._login_path = read_path(DEFAULT_PATH, user)
-        self.hot_tables = others.hot_tables
+        self.locks = HeldLocks(self.number)
+        self._context: tuple[Settings | None, bytes] = None, b""
         self.block: TransactionBlock | None = None
         self.state: SessionState = EMPTY_STATE
         self._told_state: SessionState = EMPTY_STATE
@@ -207,8 +210,24 @@ class Standing:
             )
         return self._variables
 
+    def context(self) -> bytes:
+        """The user and the settings, with which the batcher runs the session's statements; see `of_context`."""
+        settings = self.state.settings
+        if self._context[0] is not settings:
+            self._context = settings, msgpack.packb((self._login.login, self._login.login_id, settings.changed))
+        return self._context[1]
+
+    @classmethod
+    def of_context(cls, context: bytes) -> Standing:
+        """A standing that belongs to no session, with the user and the settings of `context`."""
+        user, user_id, settings = msgpack.unpackb(context)
+        standing = cls(Standings(), user, user_id)
+        standing.use(Settings(settings))
+        return standing
+
     def end(self) -> None:
         """Call this at the end of the session."""
+        self.locks.release_all()
         self.cursors.close_all()
         self._others.end(self)
         self.backend.end()
@@ -253,7 +272,7 @@ class Standing:
         if self.block is not None:
             self.block.check_usable()
 
-    def end_block(self) -> Settings:
+    def end_block(self, *, keeps_locks: bool = False) -> Settings:
         """End the transaction, if there is one, and go back to the settings from before it.
 
         Returns the settings that a COMMIT keeps.
@@ -263,6 +282,8 @@ class Standing:
             self.use(self.block.settings)
             self.block = None
             self.cursors.end_transaction()
+            if not keeps_locks:
+                self.locks.release_all()
         return settings
 
     def commit(self, settings: Settings, cursors: Mapping[str, Cursor]) -> None:

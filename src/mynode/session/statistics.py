@@ -33,9 +33,7 @@ class StatementCounts:
     least_s: float = 0.0
     most_s: float = 0.0
     detours: int = 1
-    """How many more runs take the usual way, before the shortcut (`session.short`) is tried again."""
-    alone: int = 0
-    """How often a run has found no company for a group since the last one that did."""
+    """How many more runs are alone, before a batch (`session.short`) is tried again."""
     excused_from: int = _MOST_DETOURS
     """From this number of calls on, the next failure counts as an accident."""
 
@@ -48,15 +46,6 @@ class StatementCounts:
     def was_unfit(self) -> None:
         """The shortcut was tried in vain."""
         self.detours = min(self.calls, _MOST_DETOURS)
-
-    def was_alone(self) -> None:
-        """A run has found no company. The more often this happens in a row, the rarer are the attempts."""
-        self.detours = min(self.alone, _MOST_DETOURS // 8)
-        self.alone += 1
-
-    def had_company(self) -> None:
-        """Several runs have formed a group."""
-        self.alone = 0
 
 
 class Statistics:

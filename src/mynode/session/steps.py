@@ -1,63 +1,33 @@
-"""Building blocks for the steps of a statement: effects that check the type of their answer, and the format in which
-the outcome table stores results.
-"""
+"""Building blocks for the steps of a statement, and the format in which the outcome table stores results."""
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Collection, Generator
 from dataclasses import astuple, dataclass
-from typing import Final, TypeAlias, TypeVar, assert_never
+from typing import TypeAlias, TypeVar, assert_never
 
 import msgpack
 
-from mynode.base.errors import ErrorSubject, MyNodeError, OutcomeUnknownError
+from mynode.base.errors import ErrorSubject, MyNodeError, OutcomeUnknownError, QueryCanceledError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, SessionId, Version
-from mynode.base.limits import (
-    KIB,
-    MAX_READ_SET_BYTES,
-    MAX_STORED_RESULT_BYTES,
-    MAX_TRANSACTION_BYTES,
-    WRITES_PART_BYTES,
-)
-from mynode.base.pausing import pause_if_due
+from mynode.base.limits import MAX_STORED_RESULT_BYTES
 from mynode.base.remote_errors import RemoteError, error_from_wire
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
-from mynode.machine.commands import Command, PartCommand, TransactionCommand
-from mynode.machine.outcomes import Committed, Outcome, Refused
-from mynode.mvcc.keyspace import Areas
-from mynode.mvcc.transaction import Transaction
+from mynode.machine.commands import TransactionCommand
+from mynode.machine.outcomes import Committed, Conflicted, Outcome, Refused
+from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
-from mynode.mvcc.writeset import Write as KeyWrite
 from mynode.relation.records import decode_record, encode_record
 from mynode.session.api import ColumnInfo, Completion, Notice, Row, StatementRequest
-from mynode.session.effects import (
-    Answer,
-    GoFirst,
-    HeadStart,
-    OpenFreshView,
-    OpenView,
-    Propose,
-    RunInLane,
-    SessionEffect,
-)
-from mynode.session.lane_api import LaneAnswer, LaneRefusal, LaneSettled
+from mynode.session.effects import Answer, OpenView, SessionEffect
 from mynode.sql.engine import ParsedStatement
+from mynode.transactions.coordinator import Submission
+from mynode.transactions.effects import open_view as open_view
+from mynode.transactions.effects import propose_command as propose_command
 from mynode.values.packing import pack
 
 T = TypeVar("T")
 Steps: TypeAlias = Generator[SessionEffect, Answer, T]
-
-_MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
-"""Writes of this size fit into one entry, whatever the transaction has read and returns."""
-
-
-def open_view(effect: OpenView | OpenFreshView) -> Steps[ReadView]:
-    """Open a view of the data."""
-    answer = yield effect
-    if not isinstance(answer, ReadView):
-        raise AssertionError(f"{effect} was answered with {answer}")
-    return answer
 
 
 @dataclass(slots=True)
@@ -67,20 +37,19 @@ class Write:
     Attributes:
         request: as the client sent it.
         parsed: its statement.
-        floor: a version from before the first attempt at the statement.
-        numbers: the session's `last_numbers` before the statement. Every attempt starts with them.
-        is_retry: whether an earlier attempt may have an unknown outcome.
-        is_unsure: whether this request itself has made such an attempt.
-        areas: what the attempts that ended in a conflict have read.
+        submission: what is known about its attempts.
+        touched: where its last attempt has read and written, if that attempt lost a conflict.
     """
 
     request: StatementRequest
     parsed: ParsedStatement
-    floor: Version
-    numbers: dict[int, int]
-    is_retry: bool
-    is_unsure: bool = False
-    areas: Areas = frozenset()
+    submission: Submission
+    touched: Collection[bytes] = ()
+
+    @property
+    def is_retry(self) -> bool:
+        """Whether an earlier attempt, on this node or another, may still be applied."""
+        return self.request.is_retry or self.submission.is_unsure
 
 
 class WriteResult(Frozen):
@@ -99,95 +68,35 @@ class WriteResult(Frozen):
             )
 
 
-class Done(Frozen):
-    """The result of a statement that this session has run and committed itself. So it need not be decoded.
-
-    Attributes:
-        version: the version in which it is committed.
-    """
-
-    result: WriteResult
-    version: Version
-
-
-def propose(
-    session: SessionId,
-    sequence: int,
-    floor: Version,
-    transaction: Transaction,
-    answer: WriteResult | SqlError,
-    head_start: HeadStart | None = None,
+def store_error(
+    submission: Submission, error: MyNodeError, view: ReadView, *, is_clean_up: bool = False
 ) -> Steps[Outcome]:
-    """Propose what a transaction has read and written, with the answer for the client.
+    """Make an error the statement's outcome, unless it has one. From then on, no attempt at it can be applied."""
+    session, sequence, floor = submission.session, submission.sequence, submission.floor
+    command = TransactionCommand(session, sequence, floor, view.version, ReadSet(), (), encode_result(error))
+    return (yield from propose_command(command, is_clean_up=is_clean_up))
 
-    If the answer is an error, only the answer is stored, in the outcome table.
+
+def conclusively(submission: Submission, steps: Steps[T]) -> Steps[T | Committed | Refused]:
+    """Run the steps that commit a statement, so that an error means that it was not executed.
+
+    If they fail while an entry of the statement may still be applied, the log decides between the error and that entry.
+    Without an answer from the log, the error is raised with `submission.is_unsure` still set.
     """
-    writes = () if isinstance(answer, SqlError) else transaction.writes.in_order()
-    parts: list[LogIndex] = []
-    if writes and transaction.writes.size_bytes > _MOST_AT_ONCE_BYTES:
-        for part in _parts(writes):
-            outcome = yield from propose_command(PartCommand(part))
-            if not isinstance(outcome, Committed):
-                return outcome
-            parts.append(outcome.version)
-        writes = ()
-    return (
-        yield from propose_command(
-            TransactionCommand(
-                session=session,
-                sequence=sequence,
-                floor=floor,
-                view=transaction.version,
-                reads=transaction.reads,
-                writes=writes,
-                result=encode_result(answer),
-                parts=tuple(parts),
-            ),
-            head_start,
-        )
-    )
-
-
-def _parts(writes: Sequence[KeyWrite]) -> Iterator[tuple[KeyWrite, ...]]:
-    """The writes in parts of about `limits.WRITES_PART_BYTES`."""
-    start = size = 0
-    for end, (key, value) in enumerate(writes, 1):
-        size += len(key) + len(value or b"")
-        if size >= WRITES_PART_BYTES or end == len(writes):
-            pause_if_due()
-            yield tuple(writes[start:end])
-            start, size = end, 0
-
-
-def propose_command(command: Command, head_start: HeadStart | None = None) -> Steps[Outcome]:
-    """Propose an entry. Returns its outcome."""
-    outcome = yield Propose(command, head_start)
-    if not isinstance(outcome, Outcome):
-        raise AssertionError(f"a proposal was answered with {outcome}")
+    try:
+        outcome: T | Committed | Refused = yield from steps
+    except (SqlError, QueryCanceledError) as error:
+        if not submission.is_unsure:
+            raise
+        stored = yield from store_error(submission, error, (yield from open_view(OpenView(0))), is_clean_up=True)
+        if isinstance(stored, Conflicted):
+            raise
+        outcome = stored
+    submission.is_unsure = False
     return outcome
 
 
-def go_first(reads: Areas) -> Steps[HeadStart]:
-    """Wait for precedence: while it lasts, no other statement writes where this one reads.
-
-    Args:
-        reads: what it will probably read; see `ReadSet.areas`.
-    """
-    head_start = yield GoFirst(reads)
-    if not isinstance(head_start, HeadStart):
-        raise AssertionError(f"GoFirst was answered with {head_start}")
-    return head_start
-
-
-def run_in_lane(request: StatementRequest) -> Steps[LaneAnswer]:
-    """Send a statement to the hot lane."""
-    answer = yield RunInLane(request)
-    if not isinstance(answer, LaneSettled | LaneRefusal):
-        raise AssertionError(f"RunInLane was answered with {answer}")
-    return answer
-
-
-def encode_result(answer: WriteResult | SqlError) -> bytes:
+def encode_result(answer: WriteResult | MyNodeError) -> bytes:
     """Encodes an answer for the outcome table as a msgpack array:
 
     | answer    | array                                                                       |
@@ -208,7 +117,7 @@ def encode_result(answer: WriteResult | SqlError) -> bytes:
                 return pack((done.tag, counts))
             shape = [(column.name, column.type_name) for column in answer.columns]
             return pack((done.tag, counts, shape, [encode_record(row) for row in answer.rows]))
-        case SqlError():
+        case MyNodeError():
             subject = () if answer.subject is None else (astuple(answer.subject),)
             return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
         case _:

@@ -96,7 +96,7 @@ def alter_retention(session: SessionId, write: Write, change: ast.AlterSystem) -
     Raises `InvalidParameterValueError`.
     """
     entries = _retention_entries(change)
-    command = RetainCommand(session, write.request.sequence, write.floor, entries, encode_result(_DONE))
+    command = RetainCommand(session, write.request.sequence, write.submission.floor, entries, encode_result(_DONE))
     outcome = yield from propose_command(command)
     if isinstance(outcome, Conflicted):
         raise AssertionError(f"{command} reads nothing, so it cannot conflict")

@@ -151,7 +151,7 @@ class Trace:
                 effect = resume()
             except StopIteration:
                 return
-            if isinstance(effect, Propose) and effect.head_start is None:
+            if isinstance(effect, Propose):
                 self.proposals.append(effect.trace or TRACED + self._random.randbytes(11))
                 effect = replace(effect, trace=self.proposals[-1])
                 self.mark(Point.PROPOSED)

@@ -17,11 +17,11 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.mvcc.writeset import WriteSet
 from mynode.session.api import TransactionStatus
 from mynode.session.settings import LEVELS, Settings
 from mynode.sql.engine import Deferral, ParsedStatement
 from mynode.sql.syntax import ast
+from mynode.transactions.coordinator import Coordinator
 
 
 class TransactionBlock:
@@ -34,7 +34,8 @@ class TransactionBlock:
         isolation: the level that it asked for, one of `settings.LEVELS`.
         now: when it began. This is `now()` in all its statements.
         settings: the session's settings from before BEGIN, to which a rollback returns.
-        transaction: what it has read and written. None before its first statement, and after it timed out.
+        coordinator: runs its statements. None before the first one, and after it timed out.
+        has_snapshot: whether a statement has relied on its view. LOCK TABLE and SAVEPOINT do not.
         deferral: the deferred constraints that must be checked before COMMIT.
         holds_view: whether it has a view of the data. It can release the view between two statements.
 
@@ -43,8 +44,8 @@ class TransactionBlock:
     """
 
     __slots__ = (
-        *("_end", "_has_failed", "_savepoints", "holds_view"),
-        *("deferral", "is_read_only", "isolation", "now", "number", "settings", "transaction"),
+        *("_end", "_has_failed", "_savepoints", "has_snapshot", "holds_view"),
+        *("coordinator", "deferral", "is_read_only", "isolation", "now", "number", "settings"),
     )
 
     def __init__(self, number: int, *, is_read_only: bool, now: datetime, settings: Settings) -> None:
@@ -53,10 +54,11 @@ class TransactionBlock:
         self.isolation = settings.isolation
         self.now = now
         self.settings = settings
-        self.transaction: Transaction | None = None
+        self.coordinator: Coordinator | None = None
+        self.has_snapshot = False
         self.deferral = Deferral()
         self.holds_view = False
-        self._savepoints: list[tuple[str, Settings, Deferral]] = []
+        self._savepoints: list[tuple[str, Settings, Deferral, tuple[int, int]]] = []
         self._has_failed = False
         self._end: MyNodeError | None = None
 
@@ -70,6 +72,11 @@ class TransactionBlock:
             )
         )
         return block
+
+    @property
+    def transaction(self) -> Transaction | None:
+        """What it has read and written."""
+        return None if self.coordinator is None else self.coordinator.transaction
 
     @property
     def status(self) -> TransactionStatus:
@@ -97,11 +104,11 @@ class TransactionBlock:
                 raise ActiveTransactionError("transaction read-write mode must be set before any query")
             self.is_read_only = is_read_only
 
-    def open(self, transaction: Transaction) -> Transaction:
-        """Use this transaction, which has a view, for the first statement and all later ones."""
-        self.transaction = transaction
+    def open(self, coordinator: Coordinator) -> Coordinator:
+        """Use this coordinator, whose transaction has a view, for the first statement and all later ones."""
+        self.coordinator = coordinator
         self.holds_view = True
-        return transaction
+        return coordinator
 
     def let_go_of_view(self) -> None:
         """Release the view, if there is one."""
@@ -118,15 +125,20 @@ class TransactionBlock:
     def fail(self) -> None:
         """Note that a statement has failed.
 
-        All writes are kept, because ROLLBACK TO a savepoint can make the transaction usable again.
+        As in PostgreSQL, the locks since the last savepoint are released at once, so that a deadlock ends. ROLLBACK TO
+        a savepoint can make the transaction usable again.
         """
         self._has_failed = True
+        if self.coordinator is not None:
+            self.coordinator.locks.release_to(self._savepoints[-1][3][1] if self._savepoints else 0)
 
     def time_out(self, why: MyNodeError) -> None:
         """End the transaction and free its memory. All statements before ROLLBACK fail with `why`."""
         self._has_failed = True
         self._end = why
-        self.transaction = None
+        if self.coordinator is not None:
+            self.coordinator.locks.release_all()
+        self.coordinator = None
         self.holds_view = False
         self._savepoints.clear()
 
@@ -151,7 +163,8 @@ class TransactionBlock:
 
         A query can write only by a function such as `nextval`, which then raises this error itself.
         """
-        if self.is_read_only and not parsed.is_read_only and not isinstance(parsed.ast, ast.Query | ast.Notify):
+        is_allowed = parsed.is_read_only or isinstance(parsed.ast, ast.Query | ast.Notify | ast.LockTable)
+        if self.is_read_only and not is_allowed:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
 
     @property
@@ -168,35 +181,33 @@ class TransactionBlock:
         """
         if len(self._savepoints) == MAX_SAVEPOINTS:
             raise ProgramLimitExceededError(f"a transaction can have at most {MAX_SAVEPOINTS:,} savepoints")
-        self._writes.savepoint()
-        self._savepoints.append((name, settings, self.deferral.snapshot()))
+        self._savepoints.append((name, settings, self.deferral.snapshot(), self._open.savepoint()))
 
     def rollback_to(self, name: str) -> Settings:
-        """Undo all writes after the savepoint. After this, the transaction is no longer failed. Returns the settings of
-        the savepoint.
+        """Undo the writes and locks after the savepoint, and the transaction's failure. Returns its settings.
 
-        What was read after it is still validated at COMMIT, because the client has seen it.
+        At SERIALIZABLE, what was read after it is still validated at COMMIT, because the client has seen it.
         """
         self.check_not_timed_out()
         number = self._number(name)
-        self._writes.rollback_to(number)
+        _, settings, deferral, marks = self._savepoints[number]
+        self._open.rollback_to(number, marks)
         del self._savepoints[number + 1 :]
         self._has_failed = False
-        _, settings, deferral = self._savepoints[number]
         self.deferral = deferral.snapshot()
         return settings
 
     def release(self, name: str) -> None:
         """Remove the savepoint and all later ones. The writes stay."""
         number = self._number(name)
-        self._writes.release(number)
+        self._open.transaction.writes.release(number)
         del self._savepoints[number:]
 
     @property
-    def _writes(self) -> WriteSet:
-        if self.transaction is None:
+    def _open(self) -> Coordinator:
+        if self.coordinator is None:
             raise InvariantViolation("only an open transaction has savepoints")
-        return self.transaction.writes
+        return self.coordinator
 
     def _number(self, name: str) -> int:
         for number in range(len(self._savepoints) - 1, -1, -1):

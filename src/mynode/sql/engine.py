@@ -302,13 +302,17 @@ class SqlEngine:
 
     def catalog(self, source: ReadView | Transaction) -> Catalog:
         """The catalog as `source` sees it."""
+        if isinstance(source, Transaction) and changes_catalog(source):
+            state = source.database, source.view.version, source.writes.in_range(CATALOG, CATALOG_END)
+            if self._changed is None or self._changed[0] != state:
+                self._changed = state, Catalog.load(source)
+            return self._changed[1]
+        return self.committed_catalog(source)
+
+    def committed_catalog(self, source: ReadView | Transaction) -> Catalog:
+        """The catalog in the view of `source`, without a transaction's own changes."""
         database = FIRST_DATABASE
         if isinstance(source, Transaction):
-            if changes_catalog(source):
-                state = source.database, source.view.version, source.writes.in_range(CATALOG, CATALOG_END)
-                if self._changed is None or self._changed[0] != state:
-                    self._changed = state, Catalog.load(source)
-                return self._changed[1]
             database, source = source.database, source.view
         known = self._catalogs.get(database)
         if known is None:
@@ -350,7 +354,7 @@ class ParsedStatement(Frozen):
     """A statement's text and syntax tree.
 
     Attributes:
-        is_read_only: whether it cannot change data.
+        is_read_only: whether it cannot change data, and needs no locks.
         control: the tree, if the statement is about the transaction or the session, like COMMIT or SET. It then has no
             plan.
         general: the statement with parameters instead of literals. If given, `ast` is its tree.
@@ -377,7 +381,15 @@ def _parse(text: str) -> ParsedStatement:
 def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:
     """The statement with this text and syntax tree."""
     control = tree if isinstance(tree, TransactionControl | SessionControl) else None
-    return ParsedStatement(text, tree, _is_read_only(tree) and not calls_sequence(text, tree), control)
+    is_read_only = _is_read_only(tree) and not calls_sequence(text, tree) and not _locks_rows(text, tree)
+    return ParsedStatement(text, tree, is_read_only, control)
+
+
+def _locks_rows(text: str, tree: ast.Statement) -> bool:
+    """Whether running the statement involves FOR UPDATE or the like."""
+    if isinstance(tree, ast.Explain) and not tree.options.analyze:
+        return False
+    return "for" in text.lower() and any(isinstance(node, ast.Locking) for node in ast.walk(tree))
 
 
 def _is_read_only(tree: ast.Statement) -> bool:
@@ -401,7 +413,7 @@ class _Planned(Frozen):
         needs_literals: whether the plan can be better with literals instead of the parameters.
         needs: the privileges that it needs.
         insert_all, uses_routines: see `Builder`.
-        writes: whether it calls a function that can write.
+        writes: whether it locks rows, or calls a function that can write, perhaps through a view.
         column_types: for a statement inside a routine, the types of `columns`.
     """
 
@@ -477,12 +489,13 @@ def _plan(
     has_expressions = any(index.expressions for rows in used for index in rows.table.indexes)
     needs_literals = has_expressions and depends_on_literals(node)
     needs = Needs(tuple(tables.needs.values()))
+    calls_writer = any(routine.volatility == "v" for routine, _ in calls)
+    writes = calls_writer or bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
     return _Planned(
         *(_result_columns(node), parameters.types(), used, views, sizes, needs_literals, needs, execute),
         insert_all=cache(partial(builder.insert_all, node)),
         uses_routines=builder.uses_routines,
-        writes=any(routine.volatility == "v" for routine, _ in calls)
-        or any(map(_calls_sequence, tables.used_views.values())),
+        writes=writes and not (isinstance(node, plan.Explain) and not node.options.analyze),
         column_types=tuple(column.type for column in _plan_columns(node)) if parameters.variables else (),
     )
 
@@ -629,6 +642,7 @@ class PreparedStatement:
 
     def run_again(self, context: ExecutionContext) -> Execution:
         """Like `run`, for a transaction that has already run the statement and has not changed the catalog since."""
+        context.transaction.notes.statements += 1
         context.load_catalog = self._load_catalog
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)

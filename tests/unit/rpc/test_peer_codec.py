@@ -2,6 +2,8 @@ from __future__ import annotations
 
 import msgpack
 import pytest
+from mynode.session.claims_api import ClaimRequest, ClaimResponse, ClaimVerdict, ClaimWait
+from mynode.session.lane_api import LaneRefusal, LaneRequest, LaneResponse, LaneSettled
 
 from mynode.actors.ports import (
     ClockReading,
@@ -17,8 +19,6 @@ from mynode.raft.messages import TimeoutNow
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
 from mynode.rpc.session_codec import encode_request, pack_batches
 from mynode.session.api import CloseRequest, StatementRequest
-from mynode.session.claims_api import ClaimRequest, ClaimResponse, ClaimVerdict, ClaimWait
-from mynode.session.lane_api import LaneRefusal, LaneRequest, LaneResponse, LaneSettled
 from mynode.session.tracing import Point
 
 SESSION = b"s" * 16

@@ -58,13 +58,14 @@ class TableNames:
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
+        locked: the keys of the tables whose rows FOR UPDATE locks.
         named: the relations in the text of the statement, without those in the queries of views. Their keys are
             as in `ViewUse.written`.
         notices: notices for the client, sent when the statement is done.
         needs: the privileges that the statement needs, each once: the keys contain the objects' `id()`.
     """
 
-    __slots__ = ("_bound", "_reader", "catalog", "named", "needs", "notices", "path", "used", "used_views")
+    __slots__ = ("_bound", "_reader", "catalog", "locked", "named", "needs", "notices", "path", "used", "used_views")
 
     def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
@@ -72,6 +73,7 @@ class TableNames:
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
+        self.locked: set[RelationKey] = set()
         self.named: dict[str, Table | View | Sequence] = {}
         self.notices: list[Notice] = []
         self.needs: dict[tuple[int, str, int | None], Need] = {}
@@ -83,7 +85,7 @@ class TableNames:
         those have been renamed.
         """
         inner = TableNames(self.catalog)
-        inner.used, inner.used_views = self.used, self.used_views
+        inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
         inner.needs, inner._reader = self.needs, None if view.is_invoker else view.owner
         inner._bound = {use.written: use for use in view.uses}
         return inner

@@ -59,7 +59,7 @@ class Source(Frozen):
         name: its alias or, without one, its own name.
         key: the columns of its primary key, if it has one.
         oid: the table's number in `pg_class`, which `tableoid` returns; 0 for everything else.
-        row_key: the column with the keys of the rows, in a query that claims them (FOR UPDATE).
+        row_key: the column with the keys of the rows, in a query that locks them (FOR UPDATE).
         qualified: the name with its schema, as in `schema.table.column`; None if there is an alias.
         optional: an outer join can return rows without it, whose columns are all NULL.
         marker: a hidden column that is NULL only in the rows that an outer join returns without this source.

@@ -134,7 +134,7 @@ class _QueryPrinter(ExpressionPrinter):
         elif query.limit is not None:
             text += self._clause(" LIMIT ") + self.piece(query.limit).text
         for locking in query.locking:
-            text += self._clause(" FOR SHARE" if locking.is_shared else " FOR UPDATE")
+            text += self._clause(f" FOR {locking.mode}")
             text += f" OF {_names(each.name for each in locking.tables)}" * bool(locking.tables)
             text += f" {locking.wait.value}".rstrip()
         self.indent, self._in_sight = indent, in_sight

@@ -36,8 +36,9 @@ def analyzed(execute: Execute, node: plan.Explain) -> Execute:
 
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction
-        recorded_before = transaction.record_reads
+        recorded_before = transaction.record_reads, transaction.records_searches
         transaction.record_reads = True
+        transaction.records_searches |= not recorded_before[0]
         try:
             keys, ranges = _read_set_size(context)
             started_s = context.stopwatch()
@@ -45,7 +46,7 @@ def analyzed(execute: Execute, node: plan.Explain) -> Execute:
             seconds = context.stopwatch() - started_s
             new_keys, new_ranges = _read_set_size(context)
         finally:
-            transaction.record_reads = recorded_before
+            transaction.record_reads, transaction.records_searches = recorded_before
         if not isinstance(node.plan, plan.Select):
             context.measures[id(node.plan)] = Measure(max(0, completion.rows_affected), 1, seconds)
         read = f"{_counted(new_keys - keys, 'key')}, {_counted(new_ranges - ranges, 'range')}"

@@ -172,6 +172,8 @@ class Builder:
             case plan.Compiled(execute):
                 self.uses_routines = True
                 return execute
+            case plan.LockTables():
+                return schema_changes.lock_tables(node)
             case plan.Nothing(tag):
                 return schema_changes.nothing(tag)
             case plan.ShowTables():

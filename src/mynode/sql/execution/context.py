@@ -102,7 +102,6 @@ class ExecutionContext(Struct):
         stopwatch: for EXPLAIN ANALYZE, returns a time in seconds.
         settings: the session's settings, for `current_setting` and `set_config`.
         deferral: the deferred constraints of a transaction that continues after the statement.
-        passed_over: the keys of rows that SKIP LOCKED does not return.
         load_catalog: returns the catalog as a transaction sees it.
         routines: the state of the functions and triggers that the statement runs, if it has any.
     """
@@ -124,7 +123,6 @@ class ExecutionContext(Struct):
     stopwatch: Callable[[], float] = perf_counter
     settings: SessionSettings | None = None
     deferral: Deferral | None = None
-    passed_over: frozenset[bytes] = frozenset()
     load_catalog: Callable[[Transaction], Catalog] | None = None
     routines: Running | None = None
 

@@ -7,6 +7,7 @@ from typing import TypeAlias
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
+from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.changes import Target, finish, microseconds
@@ -54,6 +55,8 @@ def insert_or(
                 elif update is not None:
                     if present in touched:
                         raise changed_twice()
+                    transaction.notes.need(present, FOR_NO_KEY_UPDATE)
+                    transaction.get(present)
                     old = rows.read_again(transaction, present)
                     for new in check(update([(*old, *row)], context), context):
                         key = replace_row(rows, transaction, present, new)
@@ -107,8 +110,9 @@ def conflict_finder(rows: TableRows, constraints: Sequence[str], *, only_whether
     indexes = [index for index in rows.indexes if index.index.name in constraints]
 
     def is_there(transaction: Transaction, row: Row) -> bytes | None:
-        found = by_key and transaction.exists(rows.key_of(row))
-        return b"" if found or any(index.has(transaction, row) for index in indexes) else None
+        search = transaction.for_search()
+        found = by_key and search.exists(rows.key_of(row))
+        return b"" if found or any(index.has(search, row) for index in indexes) else None
 
     def find(transaction: Transaction, row: Row) -> bytes | None:
         if by_key:

@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.mvcc.decoded import Decoder
+from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.transaction import Transaction, runs_of
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import AccessPath, Bound, KeyLimits
@@ -44,7 +44,7 @@ def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         low, high = limits(context)
         if low < high:
-            yield from _between(rows, path, low, high, give, context.transaction)
+            yield from _between(rows, path, low, high, give, context.transaction.for_search())
 
     return run
 
@@ -52,7 +52,14 @@ def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) 
 def _between(
     rows: TableRows, path: AccessPath | None, low: bytes, high: bytes, give: Given, transaction: Transaction
 ) -> Iterator[list[Row]]:
-    if path is None or path.is_primary or give.bare:
+    if transaction.notes.reads_exactly and transaction.record_reads:
+        items = (
+            transaction.scan(low, high, reverse=give.reverse)
+            if path is None
+            else path.rows(transaction, low, high, reverse=give.reverse)
+        )
+        runs: Iterator[Run] = (([key], give.decoder.decode([record])) for key, record in items)
+    elif path is None or path.is_primary or give.bare:
         decoder = None if give.bare else give.decoder
         runs = transaction.scan_runs(
             low,
@@ -127,7 +134,7 @@ def key_points(
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         for prefix in wanted(context):
-            yield from _between(rows, path, prefix, prefix + ABOVE, give, context.transaction)
+            yield from _between(rows, path, prefix, prefix + ABOVE, give, context.transaction.for_search())
 
     return run
 
@@ -135,7 +142,7 @@ def key_points(
 def row_at(rows: TableRows, path: AccessPath, key: Keys, give: Given) -> RowsOf:
     """The row with a full key of a unique path, as a list with at most one row."""
     wanted, find = _wanted(rows, path, key, len(path.columns), (), give), _finder(rows, path, give)
-    return lambda context: find(context.transaction, wanted(context))
+    return lambda context: find(context.transaction.for_search(), wanted(context))
 
 
 def _wanted(
@@ -182,6 +189,6 @@ def _single_rows(
         keys = wanted(context)
         for start in range(0, len(keys), ROWS_PER_BATCH):
             pause_if_due()
-            yield find(context.transaction, keys[start : start + ROWS_PER_BATCH])
+            yield find(context.transaction.for_search(), keys[start : start + ROWS_PER_BATCH])
 
     return run

@@ -6,7 +6,8 @@ from dataclasses import replace
 from typing import assert_never
 
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import DuplicateTableError
+from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError
+from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     FIRST_OID,
@@ -33,6 +34,7 @@ from mynode.relation.catalog import create_table as create_in_catalog
 from mynode.relation.catalog import drop_table as drop_from_catalog
 from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
+from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Sequence, UserType, View
 from mynode.sql import plan
@@ -351,6 +353,20 @@ def set_constraints(node: plan.SetConstraints) -> Execute:
             context.deferral.fire_triggers(context, at_end=False)
             context.deferral.check(context.transaction, catalog, at_end=False)
         return Completion("SET CONSTRAINTS", -1)
+
+    return without_rows(run)
+
+
+def lock_tables(node: plan.LockTables) -> Execute:
+    """LOCK TABLE."""
+
+    def run(context: ExecutionContext) -> Completion:
+        notes = context.transaction.notes
+        for table in node.tables:
+            if node.modes & NOWAIT and row_prefix(table.id) in notes.busy:
+                raise LockNotAvailableError(f'could not obtain lock on relation "{table.name}"')
+            notes.ask(row_prefix(table.id), node.modes)
+        return Completion("LOCK TABLE", -1)
 
     return without_rows(run)
 

@@ -22,7 +22,7 @@ from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
 from mynode.values.time_zones import to_local
-from mynode.values.types import BOOLEAN, BYTEA, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
+from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
 
 
 class SessionSettings(Protocol):
@@ -68,7 +68,6 @@ class _Context(CatalogContext, Protocol):
     now: datetime
     clock: Callable[[], datetime] | None
     kept: dict[object, Any]
-    passed_over: frozenset[bytes]
     routines: Any
 
     def catalog(self) -> Catalog: ...
@@ -156,11 +155,6 @@ def is_operator(context: CatalogContext) -> bool:
     """Whether the current role may see and cancel the statements of all users."""
     return bool(context.facts().has_privilege("role", None, OPERATOR, "USAGE"))
 
-
-IS_FREE: Final = Function(
-    "is free", (BYTEA,), BOOLEAN, lambda context, key: key not in context.passed_over, takes_context=True
-)
-"""Whether SKIP LOCKED keeps the row with this key."""
 
 SYSTEM: Final = (
     Function("version", (), TEXT, lambda: f"PostgreSQL {SERVER_VERSION}"),

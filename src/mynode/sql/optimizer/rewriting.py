@@ -41,9 +41,15 @@ def change_top(node: plan.Plan, change: Rule) -> plan.Plan:
     match node:
         case plan.Explain():
             return replace(node, plan=_change_plan(node.plan, change))
-        case plan.Notify() | plan.Compiled():
-            return node
-        case plan.ShowTables() | plan.SetConstraints() | plan.ChangeAccess() | plan.Nothing():
+        case (
+            plan.Notify()
+            | plan.Compiled()
+            | plan.ShowTables()
+            | plan.SetConstraints()
+            | plan.ChangeAccess()
+            | plan.LockTables()
+            | plan.Nothing()
+        ):
             return node
     return _change_plan(node, change)
 

@@ -429,6 +429,13 @@ class Compiled(Frozen):
     columns: tuple[PlanColumn, ...] = ()
 
 
+class LockTables(Frozen):
+    """LOCK TABLE. `modes` is one of `mvcc.locks`, perhaps with NOWAIT."""
+
+    tables: tuple[Table, ...]
+    modes: int
+
+
 class ChangeAccess(Frozen):
     """Changes roles, privileges or owners. This needs no plan; see `execution.access_changes`."""
 
@@ -456,5 +463,14 @@ CatalogChange: TypeAlias = (
 """Changes of the schema that compute and check no rows, except for a new index."""
 SchemaPlan: TypeAlias = CatalogChange | CreateTableAs | AlterTable | Truncate
 Plan: TypeAlias = (
-    DataPlan | SchemaPlan | Explain | Notify | ShowTables | SetConstraints | ChangeAccess | Compiled | Nothing
+    DataPlan
+    | SchemaPlan
+    | Explain
+    | Notify
+    | ShowTables
+    | SetConstraints
+    | ChangeAccess
+    | LockTables
+    | Compiled
+    | Nothing
 )

@@ -59,6 +59,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.plan.result import ROW_KEY
+from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN
 
@@ -79,15 +80,15 @@ class FromPlanner:
         plan_query: plans a query in FROM.
         plan_lateral: the same for a LATERAL query, which can use the columns of the binder.
         binder_of: makes the binder for a join's condition, or for the arguments of a function.
-        gives_keys: whether scans return the keys of their rows, too.
+        locking: the query's FOR UPDATE clauses. With them, scans return the keys of their rows, too.
     """
 
     __slots__ = (
         "_binder_of",
         "_find_query",
-        "_gives_keys",
         "_has_lateral",
         "_ids",
+        "_locking",
         "_plan_lateral",
         "_plan_query",
         "_tables",
@@ -97,14 +98,14 @@ class FromPlanner:
         self,
         tables: TableNames,
         ids: ColumnIds,
-        find_query: Callable[[ast.TableName], tuple[plan.QueryNode, bool] | None],
+        find_query: Callable[[ast.TableName, Sequence[ast.Locking]], tuple[plan.QueryNode, bool] | None],
         plan_query: Callable[[ast.Query], plan.QueryNode],
         plan_lateral: Callable[[ast.Query, Binder], plan.QueryNode],
         binder_of: Callable[[Scope, str], Binder],
         *,
-        gives_keys: bool = False,
+        locking: Sequence[ast.Locking] = (),
     ) -> None:
-        self._gives_keys = gives_keys
+        self._locking = locking
         self._tables = tables
         self._ids = ids
         self._find_query = find_query
@@ -149,9 +150,10 @@ class FromPlanner:
                 return self._named(reference)
             case ast.DerivedTable():
                 name = reference.alias or "unnamed_subquery"
+                query = with_clauses(reference.query, clauses_for(self._locking, name))
                 if not reference.lateral:
-                    return _called(self._plan_query(reference.query), name, reference)
-                return _called(self._plan_lateral(reference.query, self._lateral_binder(before)), name, reference)
+                    return _called(self._plan_query(query), name, reference)
+                return _called(self._plan_lateral(query, self._lateral_binder(before)), name, reference)
             case ast.FunctionTable():
                 return self._functions(reference, self._lateral_binder(before))
 
@@ -219,7 +221,8 @@ class FromPlanner:
 
     def _named(self, reference: ast.NamedTable) -> Rows:
         name = reference.alias or reference.table.name
-        query = None if reference.table.schema in VIRTUAL_SCHEMAS else self._find_query(reference.table)
+        locking = clauses_for(self._locking, name)
+        query = None if reference.table.schema in VIRTUAL_SCHEMAS else self._find_query(reference.table, locking)
         if query is not None:
             return self._query(*query, name, reference)
         rows = system_table(reference.table, self._tables, self._ids)
@@ -234,7 +237,7 @@ class FromPlanner:
             return self._sequence(sequence, name, reference)
         table = self._tables.find(reference.table)
         self._tables.need(SELECT, table)
-        row_key = self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._gives_keys else None
+        row_key = self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._locking else None
         scan = plan.Scan(table, self._ids.of_table(table, name), row_key)
         bound = self._tables.bound(reference.table)
         if bound is None:

@@ -1,24 +1,35 @@
-"""FOR UPDATE and FOR SHARE in a query: the keys of the rows to lock, and SKIP LOCKED.
+"""FOR UPDATE and its weaker forms, and LOCK TABLE.
 
-The query returns the keys as extra columns. The session then locks the rows with these keys (`session.locking`).
+A query with a locking clause gets a filter on top, which notes the lock of each row that it returns. With SKIP LOCKED,
+another filter at the bottom leaves out the rows that an earlier run has found to be locked:
+
+    Filter: lock_row(key, 'job', 'UPDATE SKIP LOCKED')
+      Limit
+        Filter: row_is_free(key)
+          Scan on job
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedTableError
-from mynode.relation.roles import UPDATE
+from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, TABLE_MODES
+from mynode.relation.roles import INSERT, SELECT, UPDATE
+from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope
 from mynode.sql.catalog.objects import FIRST_ID
-from mynode.sql.functions.system import IS_FREE
-from mynode.sql.plan.expressions import Call, ColumnValue, PlanColumn
+from mynode.sql.functions.row_locks import IS_FREE, LOCK_ROW
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.planning.select_list import Output
 from mynode.sql.syntax import ast
+from mynode.values.types import TEXT
 
 _WITHOUT_ROWS: Final = "FOR UPDATE is not allowed with"
 
@@ -52,37 +63,93 @@ def refuse_functions(query: ast.Query, kind: str) -> None:
         raise FeatureNotSupportedError(f"{_WITHOUT_ROWS} {kind} functions", position=query.locking[0].position)
 
 
-def locked_keys(query: ast.Query, scope: Scope, tables: TableNames) -> Sequence[PlanColumn]:
-    """The columns with the keys of the tables to lock. Raises `UndefinedTableError` or `FeatureNotSupportedError`."""
-    keys: dict[PlanColumn, int] = {}
-    for clause in query.locking:
-        for name in clause.tables:
-            source = next((source for source in scope.sources if source.name == name.name), None)
-            if source is None:
-                raise UndefinedTableError(
-                    f'relation "{name.name}" in FOR UPDATE clause not found in FROM clause', position=name.position
-                )
-            if source.row_key is None:
-                raise FeatureNotSupportedError(
-                    "FOR UPDATE applies only to tables, and not to the nullable side of an outer join",
-                    position=name.position,
-                )
-            keys[source.row_key] = source.oid
-        if not clause.tables:
-            keys.update((source.row_key, source.oid) for source in scope.sources if source.row_key is not None)
-    for table in tables.used.values():
-        if FIRST_ID + table.id in keys.values():
+class LockedRows(Frozen):
+    """A table in FROM whose rows are locked. `key` is the column with their keys."""
+
+    key: PlanColumn
+    table: str
+    mode: str
+    wait: ast.LockWait
+
+
+def clauses_for(locking: Sequence[ast.Locking], name: str) -> tuple[ast.Locking, ...]:
+    """The clauses that a view or sub-query with this name in FROM passes on to all its own tables."""
+    return tuple(
+        replace(clause, tables=())
+        for clause in locking
+        if not clause.tables or any(table.name == name for table in clause.tables)
+    )
+
+
+def with_clauses(query: ast.Query, clauses: Sequence[ast.Locking]) -> ast.Query:
+    """The query with more locking clauses. VALUES has no rows to lock."""
+    if not clauses or isinstance(query.body, ast.Values):
+        return query
+    return replace(query, locking=(*query.locking, *clauses))
+
+
+def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[LockedRows]:
+    """The tables to lock. Of several clauses for one table, the strongest mode counts, and NOWAIT before SKIP LOCKED.
+
+    Raises `UndefinedTableError` or `FeatureNotSupportedError`.
+    """
+    for name in (name for clause in query.locking for name in clause.tables):
+        source = next((source for source in scope.sources if source.name == name.name), None)
+        if source is None:
+            raise UndefinedTableError(
+                f'relation "{name.name}" in FOR UPDATE clause not found in FROM clause', position=name.position
+            )
+        if source.optional:
+            raise FeatureNotSupportedError(
+                "FOR UPDATE cannot be applied to the nullable side of an outer join", position=name.position
+            )
+    found: list[LockedRows] = []
+    for source in scope.sources:
+        clauses = clauses_for(query.locking, source.name)
+        if clauses and source.row_key is not None:
+            table = next(table for table in tables.used.values() if FIRST_ID + table.id == source.oid)
+            tables.locked.add(table.key)
             tables.need(UPDATE, table)  # Otherwise a reader could keep writers waiting.
-    return tuple(keys)
+            mode = max((clause.mode for clause in clauses), key=ROW_MODES.__getitem__)
+            wait = max((clause.wait for clause in clauses), key=list(ast.LockWait).index)
+            found.append(LockedRows(source.row_key, table.name, mode, wait))
+    return found
 
 
-def free_rows(node: plan.QueryNode, keys: Sequence[PlanColumn]) -> plan.QueryNode:
+def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryNode:
     """The node without the rows that SKIP LOCKED skips."""
-    for key in keys:
-        node = plan.Filter(node, Call(IS_FREE, (ColumnValue(key),)))
+    for rows in locked:
+        if rows.wait is ast.LockWait.SKIP:
+            node = plan.Filter(node, Call(IS_FREE, (ColumnValue(rows.key),)))
     return node
 
 
-def key_outputs(keys: Sequence[PlanColumn]) -> list[Output]:
-    """The keys as columns of the select list."""
-    return [Output(ROW_KEY, ColumnValue(key)) for key in keys]
+def key_outputs(locked: Sequence[LockedRows]) -> list[Output]:
+    """The keys as the last columns of the select list."""
+    return [Output(ROW_KEY, ColumnValue(rows.key)) for rows in locked]
+
+
+def with_locks(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryNode:
+    """The node, whose last columns are those of `key_outputs`, with its rows locked and without these columns."""
+    if not locked:
+        return node
+    shown, keys = node.columns[: -len(locked)], node.columns[-len(locked) :]
+    for rows, key in zip(locked, keys, strict=True):
+        clause = Constant(f"{rows.mode} {rows.wait.value}".rstrip(), TEXT)
+        node = plan.Filter(node, Call(LOCK_ROW, (ColumnValue(key), Constant(rows.table, TEXT), clause)))
+    return plan.Project(node, tuple(map(ColumnValue, shown)), shown)
+
+
+def lock_tables(statement: ast.LockTable, tables: TableNames) -> plan.LockTables:
+    """LOCK TABLE. A view stands for the tables that it uses."""
+    modes = TABLE_MODES[statement.mode]
+    privilege = SELECT if modes == ACCESS_SHARE else INSERT if modes == ROW_EXCLUSIVE else UPDATE
+    found: list[Table] = []
+    for name in statement.tables:
+        view = tables.view(name)
+        if view is None:
+            found.append(tables.find(name))
+        else:
+            found += [each for key, each in tables.catalog.tables.items() if view in tables.catalog.views_on([key])]
+        tables.need(privilege, view or found[-1])
+    return plan.LockTables(tuple(found), modes | (NOWAIT if statement.is_nowait else 0))

@@ -51,7 +51,15 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import is_volatile_plan
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
 from mynode.sql.planning.grouping import Grouping, aggregate_calls, with_determined, wrong_grouping
-from mynode.sql.planning.locking import check_locks_rows, free_rows, key_outputs, locked_keys, refuse_functions
+from mynode.sql.planning.locking import (
+    check_locks_rows,
+    free_rows,
+    key_outputs,
+    locked_rows,
+    refuse_functions,
+    with_clauses,
+    with_locks,
+)
 from mynode.sql.planning.recursion import LastRows, in_order, recursion, recursive_terms, refuse_aggregates_of_round
 from mynode.sql.planning.select_list import Output, Selection, grouped_by, ordered_by, outputs_of
 from mynode.sql.planning.set_operations import set_operation
@@ -193,7 +201,9 @@ class QueryPlanner:
 
     # --- views --------------------------------------------------------------------------------------------------------
 
-    def _named_query(self, name: ast.TableName) -> tuple[plan.QueryNode, bool] | None:
+    def _named_query(
+        self, name: ast.TableName, locking: Sequence[ast.Locking] = ()
+    ) -> tuple[plan.QueryNode, bool] | None:
         """The plan of the common table or the view with this name, if there is one, and whether it is a view."""
         common_table = self._common_table(name)
         if common_table is not None:
@@ -202,16 +212,16 @@ class QueryPlanner:
         if view is None:
             return None
         self._tables.need(SELECT, view)
-        return self.view(view, name), True
+        return self.view(view, name, locking), True
 
-    def view(self, view: View, name: ast.TableName) -> plan.QueryNode:
+    def view(self, view: View, name: ast.TableName, locking: Sequence[ast.Locking] = ()) -> plan.QueryNode:
         """The plan of a view's query. `name` is where it is used."""
         self._count_use(name)
         inner = QueryPlanner(self._tables.in_view(view), ParameterTypes({}), self._ids)
         inner._uses = self._uses
         try:
             with as_stored():
-                node = inner.query(parse_stored_query(view.query))
+                node = inner.query(with_clauses(parse_stored_query(view.query), locking))
         except SqlError as error:
             error.position = None
             raise
@@ -230,9 +240,9 @@ class QueryPlanner:
     # --- SELECT -------------------------------------------------------------------------------------------------------
 
     def _select(self, select: ast.Select, query: ast.Query) -> plan.QueryNode:
-        rows = self.rows(select.sources, gives_keys=query.gives_keys)
+        rows = self.rows(select.sources, locking=query.locking)
         node, scope = rows.node, rows.scope
-        locked = locked_keys(query, scope, self._tables) if query.gives_keys else ()
+        locked = locked_rows(query, scope, self._tables) if query.locking else ()
         node = free_rows(node, locked)
         if select.where is not None:
             node = self.filtered(node, scope, select.where)
@@ -279,7 +289,7 @@ class QueryPlanner:
                 node, chosen = plan.Filter(with_subqueries(node, needed), having), replace(chosen, pending=rest)
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
-        return self._selected(*self._windowed(node, chosen, query), select, query)
+        return with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locked)
 
     def filtered(self, node: plan.QueryNode, scope: Scope, where: ast.Expression) -> plan.QueryNode:
         """The rows that pass a WHERE."""
@@ -363,7 +373,7 @@ class QueryPlanner:
 
     # --- FROM and VALUES ----------------------------------------------------------------------------------------------
 
-    def rows(self, references: Sequence[ast.TableReference], *, gives_keys: bool = False) -> Rows:
+    def rows(self, references: Sequence[ast.TableReference], *, locking: Sequence[ast.Locking] = ()) -> Rows:
         """The rows of FROM. Raises an `SqlError` if it is invalid."""
         planner = FromPlanner(
             self._tables,
@@ -372,7 +382,7 @@ class QueryPlanner:
             self.query,
             self._subquery,
             self.binder,
-            gives_keys=gives_keys,
+            locking=locking,
         )
         return planner.rows(references)
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import TriggeredDataChangeError
+from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
@@ -152,7 +153,8 @@ def _inserted(
         elif on_conflict is not None and updating is not None:
             if present in touched:
                 raise changed_twice()
-            record = transaction.read_again(present)
+            transaction.notes.need(present, FOR_NO_KEY_UPDATE)
+            record = transaction.get(present)
             for new in on_conflict([(*rows.read_again(transaction, present), *row)], context):
                 if (done := writer.change(present, record, new, updating)) is not None:
                     touched.update((present, done[0]))

@@ -22,6 +22,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.show import show_columns, show_indexes, show_view_columns
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.changes import ChangePlanner
+from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_changes import check_repeatable, with_changes
 from mynode.sql.schema.alter_relation import alter_relation, as_alter_relation
@@ -69,6 +70,8 @@ class Planner:
                     if command != "REINDEX" or not (self._tables.index(name) or self._tables.primary_key(name)):
                         self._tables.find(name)
                 return plan.Nothing(command)
+            case ast.LockTable():
+                return lock_tables(statement, self._tables)
             case ast.SetConstraints(names, deferred):
                 return plan.SetConstraints(names, deferred)
             case ast.Notify(channel, payload):

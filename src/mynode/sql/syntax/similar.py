@@ -142,8 +142,6 @@ def opening_of(shape: Shape, tree: ast.Statement) -> Opening | None:
     """Find the literals that can become parameters, in the tree of one text of this shape. None if there are none."""
     if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete):
         return None
-    if isinstance(tree, ast.Query) and tree.locking:
-        return None
     nodes = list(walk(tree))
     positions = {
         value.position

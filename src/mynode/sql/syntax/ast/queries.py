@@ -230,7 +230,7 @@ class CommonTable(Located):
 
 
 class LockWait(Enum):
-    """What FOR UPDATE does about rows that another transaction has claimed."""
+    """What FOR UPDATE does about rows that another transaction has locked."""
 
     WAIT = ""
     SKIP = "SKIP LOCKED"
@@ -241,10 +241,11 @@ class Locking(Located):
     """`FOR {UPDATE | NO KEY UPDATE | SHARE | KEY SHARE} [OF tables] [SKIP LOCKED | NOWAIT]`.
 
     Attributes:
+        mode: the words after FOR, such as "KEY SHARE".
         tables: their names in FROM; empty means all tables.
     """
 
-    is_shared: bool
+    mode: str
     tables: tuple[Identifier, ...]
     wait: LockWait
     position: int
@@ -257,7 +258,6 @@ class Query(Located):
         limit: None for LIMIT ALL. `FETCH FIRST ROW ONLY` is LIMIT 1.
         as_of: the version or text in AS OF SYSTEM TIME. Only the query of a whole statement has it.
         with_ties: whether `limit` comes from a FETCH ... WITH TIES.
-        gives_keys: whether each row ends with the keys of the rows that `locking` names.
     """
 
     body: QueryBody
@@ -269,4 +269,3 @@ class Query(Located):
     as_of: IntegerLiteral | StringLiteral | None = None
     with_ties: bool = False
     locking: tuple[Locking, ...] = ()
-    gives_keys: bool = False

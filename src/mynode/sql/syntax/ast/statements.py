@@ -266,6 +266,15 @@ class SetConstraints(Located):
     position: int
 
 
+class LockTable(Located):
+    """`LOCK TABLE tables IN mode MODE [NOWAIT]`. `mode` is in upper case."""
+
+    tables: tuple[TableName, ...]
+    mode: str
+    is_nowait: bool
+    position: int
+
+
 class Maintain(Located):
     """`VACUUM [tables]` or `ANALYZE [tables]`. `command` is the first word. Neither has an effect."""
 
@@ -287,5 +296,6 @@ Statement: TypeAlias = (
     | SetConstraints
     | Maintain
     | RoutineStatement
+    | LockTable
     | AccessChange
 )

@@ -1,23 +1,31 @@
-"""FOR UPDATE, FOR SHARE and related clauses after a query."""
+"""FOR UPDATE, FOR SHARE and related clauses after a query, and LOCK TABLE."""
 
 from __future__ import annotations
 
+from typing import Final
+
+from mynode.mvcc.locks import TABLE_MODES
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_column
+from mynode.sql.syntax.parser.names import parse_column, parse_tables, skip_only
+
+_MODE_WORDS: Final = tuple(f"{name} " for name in TABLE_MODES)
 
 
 def parse_locking(cursor: Cursor) -> ast.Locking:
     """`FOR {UPDATE | NO KEY UPDATE | SHARE | KEY SHARE} [OF table, ...] [SKIP LOCKED | NOWAIT]`."""
     position = cursor.advance().position
-    is_weaker = cursor.accept("NO")
-    if is_weaker or cursor.symbol == "KEY":
+    if cursor.accept("NO"):
         cursor.expect("KEY")
-    is_shared = not is_weaker and cursor.token.value == "share"
-    if is_shared:
+        cursor.expect("UPDATE")
+        mode = "NO KEY UPDATE"
+    elif cursor.accept("UPDATE"):
+        mode = "UPDATE"
+    else:
+        mode = "KEY SHARE" if cursor.accept("KEY") else "SHARE"
+        if cursor.token.value != "share":
+            raise cursor.error("SHARE")
         cursor.advance()
-    elif not cursor.accept("UPDATE"):
-        raise cursor.error("SHARE")
     tables: list[ast.Identifier] = []
     if cursor.token.value == "of":
         cursor.advance()
@@ -34,4 +42,23 @@ def parse_locking(cursor: Cursor) -> ast.Locking:
             raise cursor.error("LOCKED")
         cursor.advance()
         wait = ast.LockWait.SKIP
-    return ast.Locking(is_shared, tuple(tables), wait, position)
+    return ast.Locking(mode, tuple(tables), wait, position)
+
+
+def parse_lock(cursor: Cursor) -> ast.LockTable:
+    """`LOCK [TABLE] table, ... [IN mode MODE] [NOWAIT]`."""
+    position = cursor.advance().position
+    cursor.accept("TABLE")
+    skip_only(cursor)
+    tables = parse_tables(cursor)
+    mode = "ACCESS EXCLUSIVE"
+    if cursor.accept("IN"):
+        mode = ""
+        while any(name.startswith(f"{mode} {cursor.token.text.upper()} ".lstrip()) for name in _MODE_WORDS):
+            mode = f"{mode} {cursor.advance().text.upper()}".lstrip()
+        if mode not in TABLE_MODES or cursor.token.value != "mode":
+            raise cursor.error("MODE" if mode in TABLE_MODES else "a lock mode")
+        cursor.advance()
+    if is_nowait := cursor.token.value == "nowait":
+        cursor.advance()
+    return ast.LockTable(tables, mode, is_nowait, position)

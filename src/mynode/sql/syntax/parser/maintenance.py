@@ -6,8 +6,8 @@ from typing import Final
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_columns, parse_table, parse_tables, skip_only
-from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines
+from mynode.sql.syntax.parser.names import parse_columns, parse_table
+from mynode.sql.syntax.parser.refused import AboutRoutines
 from mynode.sql.syntax.tokens import END, STRING
 
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
@@ -85,24 +85,6 @@ def parse_reindex(cursor: Cursor) -> ast.Maintain:
     cursor.accept("CONCURRENTLY")
     name = parse_table(cursor)
     return ast.Maintain("REINDEX", (name,) if kind in ("index", "table") else (), position)
-
-
-def parse_lock(cursor: Cursor) -> ast.Maintain:
-    """`LOCK [TABLE] table, ... IN ACCESS SHARE MODE`, as pg_dump sends it. All else is refused.
-
-    This lock only keeps others from dropping the table, and the transaction's snapshot would not see a drop anyway.
-    """
-    refusal = cursor.unsupported(*REFUSED["LOCK"])
-    position = cursor.advance().position
-    cursor.accept("TABLE")
-    skip_only(cursor)
-    tables = parse_tables(cursor)
-    words = []
-    while cursor.symbol != END and cursor.symbol != ";":
-        words.append(cursor.advance().value)
-    if words != ["in", "access", "share", "mode"]:
-        raise refusal
-    return ast.Maintain("LOCK TABLE", tables, position)
 
 
 _OPTIONS: Final = frozenset({"FULL", "FREEZE", "VERBOSE", "ANALYZE", "ANALYSE"})

@@ -41,7 +41,6 @@ REFUSED: Final = {
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),
     "IMPORT": ("IMPORT is", "Copy the data with COPY."),
     "LOAD": ("LOAD is", None),
-    "LOCK": ("LOCK is", "Transactions are serializable without it. To wait for others, use SELECT ... FOR UPDATE."),
     "REFRESH": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "SECURITY": ("SECURITY is", None),
 }

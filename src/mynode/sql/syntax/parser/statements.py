@@ -16,7 +16,8 @@ from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncat
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
 from mynode.sql.syntax.parser.explain_options import parse_explain_options
 from mynode.sql.syntax.parser.expressions import parse_expression
-from mynode.sql.syntax.parser.maintenance import parse_comment, parse_lock, parse_maintenance, parse_reindex
+from mynode.sql.syntax.parser.locking import parse_lock
+from mynode.sql.syntax.parser.maintenance import parse_comment, parse_maintenance, parse_reindex
 from mynode.sql.syntax.parser.merging import parse_merge
 from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten

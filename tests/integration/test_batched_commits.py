@@ -12,7 +12,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors import commit_delay
-from mynode.actors.sql_session import Timeouts
+from mynode.actors.open_session import Timeouts
 from mynode.mvcc.view import ReadView
 from mynode.raft.core import RaftCore
 from mynode.session import system_settings

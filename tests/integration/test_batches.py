@@ -9,10 +9,10 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors import groups
 from mynode.actors.state_access import StateAccess
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
 from mynode.raft.core import RaftCore
+from mynode.session import batch
 from mynode.session.api import CancelRequest
 from mynode.session.session import Session
 from mynode.session.statistics import StatementCounts
@@ -134,7 +134,7 @@ async def test_a_group_stores_no_result_that_is_too_large(autojump_clock: MockCl
 async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
-    monkeypatch.setattr(groups, "encode_result", lambda _: 1 / 0)
+    monkeypatch.setattr(batch, "encode_result", lambda _: 1 / 0)
     async with crowd_on(1) as crowd:
         assert await crowd.run(crowd.inserts(0, 1)) == [[], []]
 
@@ -142,7 +142,6 @@ async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(
 async def test_impatient_clients_leave_a_bounded_number_of_proposals(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
-    monkeypatch.setattr(groups, "MAX_GROUPS", 3)
     waiting: list[None] = []
     propose = StateAccess.propose
 
@@ -157,8 +156,11 @@ async def test_impatient_clients_leave_a_bounded_number_of_proposals(
     async with crowd_on(3) as crowd:
         crowd.isolate()
         for _ in range(6):
-            assert await crowd.run([replace(each, timeout_ms=5) for each in crowd.inserts(0, 1)]) == ["40003"] * 2
-        assert len(waiting) == 3
+            assert await crowd.run([replace(each, timeout_ms=5) for each in crowd.inserts(0, 1)]) in (
+                ["40003"] * 2,
+                ["57014"] * 2,
+            )
+        assert not waiting
 
 
 async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[str], autojump_clock: MockClock) -> None:

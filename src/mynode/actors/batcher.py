@@ -1,0 +1,203 @@
+"""batcher: on the leader, commits the short writes and small transactions of all nodes, one batch after another."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final, assert_never
+
+import trio
+from trio_util import AsyncValue
+
+from mynode.actors.alarms import Alarms
+from mynode.actors.commit_delay import CommitDelay
+from mynode.actors.links import PeerLinks
+from mynode.actors.mailbox import Inbox, Reply
+from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
+from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.base.errors import MyNodeError, OutcomeUnknownError
+from mynode.base.ids import NodeId, Term
+from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
+from mynode.machine.outcomes import Committed
+from mynode.raft.effects import LeaderChange
+from mynode.session.batch import Batch, Batches, Member
+from mynode.session.batch_messages import BatchAnswer, BatchAnswers, BatchedCommit, Blocked, Job, Returned, Settled
+from mynode.transactions.lock_messages import TurnedAway
+
+MOST_WAITING: Final = 2 * MAX_SESSIONS
+"""Further jobs are returned to their sessions."""
+
+
+@dataclass(slots=True)
+class _Task:
+    """A job, and where its answer goes.
+
+    Attributes:
+        sender: the node, and the epoch of its front.
+        tries: how many of its batches have lost a conflict.
+        is_unsure: whether one of its batches may still be applied.
+    """
+
+    job: Job
+    sender: tuple[NodeId, int]
+    number: int
+    term: Term
+    tries: int = 0
+    is_unsure: bool = False
+
+
+class BatcherActor:
+    """While one batch is on its way through the log, the next one gathers.
+
+    Invariant: a job is said not to be executed only if it was received once, and no entry with it can be applied.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        batches: Batches,
+        *,
+        inbox: Inbox[BatcherMessage],
+        front: Inbox[FrontMessage],
+        access: StateAccess,
+        links: PeerLinks,
+        leader: AsyncValue[LeaderChange | None],
+        alarms: Alarms,
+        is_busy: Callable[[], bool],
+    ) -> None:
+        self._node_id = node_id
+        self._batches = batches
+        self._inbox = inbox
+        self._front = front
+        self._access = access
+        self._links = links
+        self._leader = leader
+        self._alarms = alarms
+        self._is_busy = is_busy
+        self._commits: deque[_Task] = deque()
+        self._statements: deque[_Task] = deque()
+        self._delay = CommitDelay()
+        self._last_jobs: dict[NodeId, tuple[int, int]] = {}
+        """The epoch and the number of the last job from each node."""
+        self._answers: dict[tuple[NodeId, int], list[tuple[int, BatchAnswer]]] = {}
+
+    async def run(self) -> None:
+        """Run the actor until it is cancelled."""
+        messages: list[BatcherMessage] = []
+        try:
+            while True:
+                now = trio.current_time()
+                for message in messages:
+                    self._take(message, now)
+                if self._statements or (self._commits and not self._delay.holds_back(now)):
+                    self._delay.release(now)
+                    await self._run_batch()
+                    self._send_answers()
+                    messages = self._inbox.clear()
+                else:
+                    self._send_answers()
+                    if self._commits:
+                        self._alarms.set(self._wake_up, self._delay.deadline)
+                    messages = await self._inbox.drain()
+                    self._alarms.clear(self._wake_up)
+        finally:
+            self._alarms.clear(self._wake_up)
+
+    def _wake_up(self) -> None:
+        self._inbox.post(WakeUp())
+
+    def _take(self, message: BatcherMessage, now: float) -> None:
+        match message:
+            case Jobs(node, requests):
+                for number, job in requests.jobs:
+                    task = _Task(job, (node, requests.epoch), number, requests.term)
+                    epoch, last = self._last_jobs.get(node, (None, 0))
+                    if not self._leads(task) or (epoch == requests.epoch and number <= last):
+                        self._answer(task, Returned(is_unsure=True))  # It may be a copy of one that has run.
+                        continue
+                    self._last_jobs[node] = requests.epoch, number
+                    if len(self._commits) + len(self._statements) >= MOST_WAITING:
+                        self._answer(task, Returned(is_unsure=False))
+                    elif isinstance(job, BatchedCommit):
+                        self._commits.append(task)
+                        self._delay.add(job.session, now)
+                    else:
+                        self._statements.append(task)
+            case SessionsWait(sessions):
+                self._delay.excuse(sessions)
+            case WakeUp():
+                pass
+            case _:
+                assert_never(message)
+
+    def _leads(self, task: _Task) -> bool:
+        change = self._leader.value
+        return change is not None and change.leader == self._node_id and change.term == task.term
+
+    async def _run_batch(self) -> None:
+        batch = self._batches.begin(self._access.newest_view)
+        # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
+        members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
+        if not batch.has_writes:  # Alone, they need no entry.
+            for task, _ in members:
+                self._answer(task, Returned(task.is_unsure, is_unfit=True))
+            return
+        self._send_answers()
+        try:
+            outcome = await self._access.propose(batch.command(), Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
+        except MyNodeError as error:
+            for task, _ in members:
+                self._answer(task, Returned(task.is_unsure or isinstance(error, OutcomeUnknownError)))
+            return
+        for task, member in reversed(members) if not isinstance(outcome, Committed) else members:
+            if isinstance(outcome, Committed):
+                self._answer(task, Settled(outcome.version, member.request.result, member.numbers))
+            else:
+                self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
+
+    async def _fill(self, batch: Batch, waiting: deque[_Task]) -> list[tuple[_Task, Member]]:
+        """Run waiting jobs until the batch is full."""
+        members: list[tuple[_Task, Member]] = []
+        later: list[_Task] = []
+        while waiting and not batch.is_full:
+            if self._is_busy():
+                await trio.lowlevel.checkpoint()
+            task = waiting.popleft()
+            added = batch.add(task.job) if self._leads(task) else Returned(is_unsure=False)
+            if isinstance(added, Member):
+                members.append((task, added))
+            elif added is None:
+                later.append(task)
+            elif task.is_unsure and not isinstance(added, Settled):
+                self._answer(task, Returned(is_unsure=True))
+            else:
+                self._answer(task, added)
+        waiting.extendleft(reversed(later))
+        return members
+
+    def _try_again(self, task: _Task, batch: Batch, member: Member, turned_away: TurnedAway | None) -> None:
+        """The job's batch has lost a conflict, or was turned away, perhaps only because of other jobs."""
+        locks = {} if turned_away is None else batch.blocking(member, turned_away.locks)
+        task.tries += turned_away is None
+        # A node that gets its own entry in a snapshot proposes it again, and sees only the conflict of the copy.
+        task.is_unsure |= batch.has_outcome(member, self._access.newest_view) or (
+            turned_away is not None and not turned_away.is_final
+        )
+        if locks:
+            self._answer(task, Blocked(locks, task.is_unsure))
+        elif task.tries >= BATCH_TRIES:
+            self._answer(task, Returned(task.is_unsure))
+        else:
+            (self._commits if isinstance(task.job, BatchedCommit) else self._statements).appendleft(task)
+
+    def _answer(self, task: _Task, answer: BatchAnswer) -> None:
+        self._answers.setdefault(task.sender, []).append((task.number, answer))
+
+    def _send_answers(self) -> None:
+        for (node, epoch), answers in self._answers.items():
+            if node == self._node_id:
+                self._front.post(BatchAnswers(epoch, answers))
+            else:
+                self._links.post(node, (BatchAnswers(epoch, answers),))
+        self._answers = {}

@@ -1,0 +1,286 @@
+"""locks: the node's lock client and, on the leader, the cluster's lock manager. `mynode.transactions` decides."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from math import inf
+from random import Random
+from typing import Final, assert_never
+
+import trio
+
+from mynode.actors.alarms import Alarms
+from mynode.actors.links import PeerLinks
+from mynode.actors.mailbox import Forwarded, Inbox, Reply
+from mynode.actors.protocol import (
+    RAFT_RESERVED,
+    AdmitProposals,
+    Appended,
+    BatcherMessage,
+    LinkBroken,
+    LockAsk,
+    LocksFromPeer,
+    LocksMessage,
+    NewLeader,
+    OfferProposals,
+    ProposalTurnedAway,
+    RaftMessage,
+    SessionsWait,
+    TickNow,
+    Unlock,
+    WakeUp,
+)
+from mynode.actors.state_access import StateAccess
+from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
+from mynode.base.ids import NodeId
+from mynode.base.sql_errors import DeadlockError, LockNotAvailableError
+from mynode.mvcc.view import ReadView
+from mynode.raft.events import PeerIntroduced
+from mynode.transactions.lock_client import LockClient
+from mynode.transactions.lock_manager import LockManager
+from mynode.transactions.lock_messages import (
+    Acquire,
+    Busy,
+    Deadlocked,
+    Granted,
+    LockAnswer,
+    LockAnswers,
+    LockMessage,
+    LockRequests,
+    Queued,
+    TurnedAway,
+)
+
+TICK_S: Final = 0.25
+"""The unit of the lock manager's times. There are no ticks while nobody holds a lock."""
+PATIENCE_TICKS: Final = 16
+"""Without a leader, requests fail with "no quorum" after this many ticks."""
+
+
+@dataclass(slots=True)
+class _Ask:
+    """A request of a session.
+
+    Attributes:
+        deadline: when `lock_timeout` ends it; it counts from the moment when the request has to wait for somebody.
+        view: the request for the view that its grant needs.
+    """
+
+    reply: Reply[ReadView | Busy]
+    timeout_ms: int
+    deadline: float = inf
+    view: Forwarded[ReadView] | None = None
+
+
+class LocksActor:
+    """Brings requests to the leader's lock table and proposals through its gate.
+
+    Args:
+        has_locks: whether a node's release of MyNode takes part in locking. While the leader's does not, every lock is
+            granted at once, and validation alone keeps transactions apart.
+
+    Invariant: `_asks` has the requests that are neither answered nor withdrawn.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        *,
+        inbox: Inbox[LocksMessage],
+        raft: Inbox[RaftMessage],
+        batcher: Inbox[BatcherMessage],
+        access: StateAccess,
+        links: PeerLinks,
+        alarms: Alarms,
+        has_locks: Callable[[NodeId], bool],
+        random: Random,
+    ) -> None:
+        self._node_id = node_id
+        self._inbox = inbox
+        self._raft = raft
+        self._batcher = batcher
+        self._access = access
+        self._links = links
+        self._alarms = alarms
+        self._has_locks = has_locks
+        self._client = LockClient(random.getrandbits(40) << 20)
+        self._manager: LockManager | None = None
+        self._leader: NodeId | None = None
+        self._unreachable: set[NodeId] = set()
+        self._asks: dict[int, _Ask] = {}
+        self._number = 0
+        self._leaderless_ticks = 0
+        self._is_ticking = False
+
+    async def run(self) -> None:
+        """Run the actor until it is cancelled."""
+        try:
+            while True:
+                for message in await self._inbox.drain():
+                    self._handle(message)
+                self._flush()
+        finally:
+            self._alarms.clear(self._post_tick)
+            self._alarms.clear(self._post_wake_up)
+            self._fail_all(ShuttingDownError.of_node())
+            for message in self._inbox.close():
+                if isinstance(message, LockAsk):
+                    message.reply.answer(ShuttingDownError.of_node())
+
+    def _handle(self, message: LocksMessage) -> None:
+        manager = self._manager
+        match message:
+            case OfferProposals(offered):
+                if manager is not None:
+                    manager.offer(offered)
+            case Appended(term, ids, last_index):
+                if manager is not None and manager.term == term:
+                    manager.appended(ids, last_index)
+            case LockAsk(lock, reply):
+                if self._leader is not None and not self._has_locks(self._leader):
+                    reply.answer(self._access.newest_view)
+                else:
+                    self._number += 1
+                    self._asks[self._number] = _Ask(reply, lock.timeout_ms)
+                    self._client.acquire(Acquire(lock.holder, self._number, lock.locks))
+            case Unlock(releases):
+                for release, is_urgent in releases:
+                    self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
+            case LocksFromPeer(sender, received):
+                self._unreachable.discard(sender)
+                self._receive(sender, received)
+            case Forwarded(subject=int() as number):
+                if (ask := self._asks.get(number)) is not None and ask.view is message:
+                    self._answer(number, message.outcome())
+            case NewLeader():
+                self._follow(message)
+            case LinkBroken(peer):
+                self._unreachable.add(peer)
+                if manager is not None:
+                    manager.link_broke(peer)
+            case PeerIntroduced(peer):
+                self._unreachable.discard(peer)
+            case TickNow():
+                self._tick()
+            case WakeUp() | Forwarded():
+                self._time_out()
+            case _:
+                assert_never(message)
+
+    def _flush(self) -> None:
+        """Send what the messages have led to. An answer to this node's own client can lead to more."""
+        while True:
+            if self._leader is not None and (requests := self._client.flush()) is not None:
+                self._send(self._leader, requests)
+            if (manager := self._manager) is None:
+                break
+            messages = manager.flush(self._access.newest_view.version)
+            if admitted := manager.admit():
+                self._raft.post(AdmitProposals(manager.term, admitted))  # This always fits; see RAFT_RESERVED.
+            messages += manager.turned_away()
+            if waiting := manager.newly_waiting():
+                self._batcher.post(SessionsWait(waiting))
+            for node, message in messages:
+                self._send(node, message)
+            if not self._client.is_due:
+                break
+        needs_ticks = self._client.needs_ticks or (self._manager is not None and self._manager.needs_ticks)
+        if needs_ticks and not self._is_ticking:
+            self._is_ticking = True
+            self._alarms.set(self._post_tick, trio.current_time() + TICK_S)
+
+    def _send(self, node: NodeId, message: LockMessage) -> None:
+        if node != self._node_id:
+            self._links.post(node, (message,))
+        elif isinstance(message, TurnedAway):
+            self._raft.post(ProposalTurnedAway(message), leave=RAFT_RESERVED)
+        else:
+            self._receive(node, message)
+
+    def _receive(self, sender: NodeId, message: LockRequests | LockAnswers) -> None:
+        if isinstance(message, LockRequests):
+            if self._manager is not None:
+                self._manager.receive(sender, message)
+        elif sender == self._leader:
+            for answer in self._client.receive(message):
+                self._take(answer)
+
+    def _follow(self, change: NewLeader) -> None:
+        self._leader, self._manager, self._leaderless_ticks = change.leader, None, 0
+        has_locks = change.leader is not None and self._has_locks(change.leader)
+        self._client.follow(change.term if has_locks else None)
+        if change.leader == self._node_id:
+            awaited = [node for node in change.voters if self._has_locks(node) and node not in self._unreachable]
+            self._manager = LockManager(change.term, change.last_index, awaited, self._has_locks)
+        for number, ask in list(self._asks.items()):
+            if ask.view is not None:
+                ask.view.abandoned, ask.view = True, None
+            if change.leader is not None and not has_locks:
+                self._answer(number, self._access.newest_view)
+
+    # --- the requests of this node's sessions -------------------------------------------------------------------------
+
+    def _take(self, answer: LockAnswer) -> None:
+        ask = self._asks.get(answer.number)
+        if ask is None:
+            return
+        match answer:
+            case Granted(number, index):
+                ask.deadline = inf
+                if (view := self._access.newest_view).version >= index:
+                    self._answer(number, view)
+                else:
+                    ask.view = Forwarded(self._inbox.post, number)
+                    self._access.ask_view(index, ask.view)
+            case Queued():
+                if ask.timeout_ms and ask.deadline == inf:
+                    ask.deadline = trio.current_time() + ask.timeout_ms / 1000
+                    self._time_out()
+            case Busy(number):
+                self._answer(number, answer)
+            case Deadlocked(number, pids):
+                self._answer(number, _deadlock(pids))
+            case _:
+                assert_never(answer)
+
+    def _answer(self, number: int, answer: ReadView | Busy | MyNodeError) -> None:
+        self._client.done(number)
+        self._asks.pop(number).reply.answer(answer)
+
+    def _fail_all(self, error: MyNodeError) -> None:
+        for number in list(self._asks):
+            self._answer(number, error)
+
+    def _time_out(self) -> None:
+        now = trio.current_time()
+        for number in [number for number, ask in self._asks.items() if ask.deadline <= now]:
+            self._answer(number, LockNotAvailableError("canceling statement due to lock timeout"))
+        self._alarms.set(self._post_wake_up, min([ask.deadline for ask in self._asks.values()], default=inf))
+
+    def _tick(self) -> None:
+        self._is_ticking = False
+        self._client.tick()
+        if self._manager is not None:
+            self._manager.tick()
+        self._leaderless_ticks += self._leader is None
+        if self._leaderless_ticks >= PATIENCE_TICKS:
+            self._leaderless_ticks = 0
+            self._fail_all(
+                NoQuorumError(
+                    "no quorum: this node knows no leader that could grant a lock",
+                    hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
+                )
+            )
+
+    def _post_tick(self) -> None:
+        self._inbox.post(TickNow())
+
+    def _post_wake_up(self) -> None:
+        self._inbox.post(WakeUp())
+
+
+def _deadlock(pids: list[int]) -> DeadlockError:
+    waits = (f"Process {pid} waits for process {other}." for pid, other in zip(pids, pids[1:] + pids[:1], strict=True))
+    hint = "Run the transaction again. To avoid deadlocks, lock rows and tables in the same order everywhere."
+    return DeadlockError("deadlock detected", detail="\n".join(waits), hint=hint)

@@ -1,0 +1,255 @@
+"""A session together with its limits of time and memory. rpc_front and the session's task hand it to each other."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from enum import Enum
+from math import inf
+from typing import Final
+
+import structlog
+
+from mynode.actors.connection import Connection
+from mynode.actors.health import Health, Trouble
+from mynode.actors.state_access import StateAccess
+from mynode.actors.turns import SMALL_BYTES, Seat, Turns
+from mynode.base.errors import CorruptionError, MyNodeError
+from mynode.base.frozen import Frozen
+from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S, VIEW_TIMEOUT_S
+from mynode.session.api import StatementReply, StatementRequest, TransactionStatus
+from mynode.session.backends import terminated
+from mynode.session.session import Session
+from mynode.session.statistics import StatementCounts
+
+log = structlog.get_logger(__name__)
+
+
+class Timeouts(Frozen):
+    """The node's time limits, in seconds.
+
+    Attributes:
+        idle_in_transaction_s: how long a transaction that has written may be idle, unless its session sets another
+            limit.
+        statement_s: for a statement, unless its client or its session sets a shorter one; 0 for no limit.
+        view_s: how old a read view may become; then the statement that reads it ends.
+        logged_s: statements that take at least this long are logged.
+    """
+
+    idle_in_transaction_s: float = IDLE_IN_TRANSACTION_TIMEOUT_S
+    statement_s: float = 0
+    view_s: float = VIEW_TIMEOUT_S
+    logged_s: float = inf
+
+
+DEFAULT_TIMEOUTS: Final = Timeouts()
+
+
+class Reason(Enum):
+    """Why a statement must end early."""
+
+    TIME = "its deadline has passed"
+    CANCEL = "its client has cancelled it"
+    STOP = "its session or its node ends"
+    MEMORY = "the node needs its memory"
+
+
+class Interruption:
+    """Ends a statement that runs alone, like a cancel scope: anybody can `request` it, and the statement's task looks.
+
+    Attributes:
+        reason: of the first request. From then on, every effect fails that is not needed to end the statement.
+        stop_waiting: ends the wait of the current effect.
+    """
+
+    __slots__ = ("reason", "stop_waiting")
+
+    def __init__(self) -> None:
+        self.reason: Reason | None = None
+        self.stop_waiting: Callable[[], None] | None = None
+
+    def request(self, reason: Reason = Reason.TIME) -> None:
+        """End the statement."""
+        self.reason = self.reason or reason
+        if self.stop_waiting is not None:
+            self.stop_waiting()
+
+
+class OpenSession:
+    """Its owner is the session's task while a statement runs alone, and rpc_front at all other times.
+
+    A transaction that has written and is idle for too long is rolled back. A view that is held for too long is
+    released, because it prevents pages from being reused: an idle transaction gets a new view with its next statement,
+    and a running statement that reads the old view ends.
+
+    Args:
+        wake: asks rpc_front to call `release_idle` soon.
+
+    Attributes:
+        started: when the current or last statement began, by Trio's clock.
+        view_deadline: when the view that it holds is too old.
+        succeeded: the sequence number of the last statement that succeeded.
+        seat: for a statement that takes turns with others, or a transaction that holds much memory; see `turns`.
+        waits: how many ms the statement has waited, by what for; only if slow statements are logged.
+        effect: what the running statement waits for, or has last waited for.
+        sending: the interruption of a statement that waits for its client to read a part of its result.
+    """
+
+    def __init__(
+        self,
+        session: Session,
+        connection: Connection,
+        wake: Callable[[], None],
+        *,
+        access: StateAccess,
+        timeouts: Timeouts,
+        turns: Turns,
+        health: Health,
+    ) -> None:
+        self.session = session
+        self.connection = connection
+        self.timeouts = timeouts
+        self._wake = wake
+        self._access = access
+        self._turns = turns
+        self._health = health
+        self.started = 0.0
+        self.view_deadline = inf
+        self.succeeded = 0
+        self.seat: Seat | None = None
+        self.waits: Counter[str] = Counter()
+        self.sending: Interruption | None = None
+        self.effect: object = None
+        self._rows = 0
+        self._sqlstate: str | None = None
+        self._is_running = False
+        self._ending: MyNodeError | None = None
+        """Why the transaction must end as soon as the session is idle."""
+        self._idle_deadline = inf
+        backend = session.standing.backend
+        backend.effect, backend.roll_back = lambda: self.effect, self._terminate
+
+    @property
+    def is_in_transaction(self) -> bool:
+        """Whether an explicit transaction is open, failed or not."""
+        return self.session.transaction_status is not TransactionStatus.IDLE
+
+    # --- a statement --------------------------------------------------------------------------------------------------
+
+    def begin(self, now: float) -> None:
+        """A statement begins."""
+        self.started, self._rows, self._sqlstate, self._is_running = now, 0, None, True
+        if not self.session.holds_view:
+            self.view_deadline = inf
+
+    def deadline(self, request: StatementRequest) -> float:
+        """When the statement must end, by the limits of its client, its session and the node."""
+        own_ms = self.session.standing.timeout_ms
+        limit_s = (self.timeouts.statement_s if own_ms is None else own_ms / 1000) or inf
+        return self.started + min(request.timeout_ms / 1000, limit_s)
+
+    def took_view(self, now: float) -> None:
+        """The statement has got a view."""
+        self.view_deadline = now + self.timeouts.view_s
+
+    def send_releases(self) -> None:
+        """Send the locks that the session has released. Call this before the session waits or replies."""
+        locks = self.session.standing.locks
+        if locks.releases:
+            self._access.unlock(locks.releases)
+            locks.releases = []
+
+    def note_end(self, reply: StatementReply) -> None:
+        """This final reply is sent next."""
+        if reply.completion is not None:
+            self.succeeded = reply.sequence
+            self._rows = max(0, reply.completion.rows_affected)
+        elif reply.error is not None:
+            self._sqlstate = reply.error.sqlstate
+            if self._sqlstate == CorruptionError.sqlstate:
+                self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
+
+    def end(self, now: float, counts: StatementCounts | None = None) -> None:
+        """The statement has ended. Keep only what the transaction or a cursor needs."""
+        session, seconds = self.session, now - self.started
+        self._is_running, self.effect = False, None
+        session.ended(seconds, self._rows, self._sqlstate, counts)
+        if seconds >= self.timeouts.logged_s:
+            text, plan = session.explained(self._access.newest_view)
+            waits = {name: ms for name, ms in self.waits.items() if ms}
+            log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=self._sqlstate, **waits, plan=plan)
+        if self.waits:
+            self.waits.clear()
+        if session.is_holding:
+            self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
+            self._give_back()
+        else:
+            self._ending = None
+            if self.seat is not None:
+                self._give_back()
+        self.send_releases()
+
+    # --- between statements -------------------------------------------------------------------------------------------
+
+    def idle_until(self) -> float:
+        """When `release_idle` has something to do."""
+        if not self.session.is_holding:
+            return inf
+        if self._ending is not None:
+            return self.started
+        return min(self._idle_deadline, self.view_deadline if self.session.holds_view else inf)
+
+    def release_idle(self, now: float) -> None:
+        """Release what an idle session must not hold any longer."""
+        session = self.session
+        if self._ending is not None:
+            session.end_transaction(self._ending)
+            self._idle_deadline, self._ending = inf, None
+            self._give_back()
+        elif now >= self._idle_deadline:
+            session.time_out_transaction()
+            self._idle_deadline = inf
+        elif now >= self.view_deadline and session.holds_view:
+            session.let_go_of_view()
+        self.send_releases()
+
+    def _terminate(self) -> None:
+        """For `pg_terminate_backend`: end the transaction, after the cancelled statement if one runs."""
+        self._ending = terminated()
+        self._wake()
+
+    def close(self) -> None:
+        """End the session, and release all that it holds."""
+        self.session.end()
+        self.send_releases()
+        if self.seat is not None:
+            self.seat.rest(0)
+            self._turns.leave(self.seat)
+
+    # --- memory -------------------------------------------------------------------------------------------------------
+
+    def take_seat(self) -> Seat:
+        """The seat, which is created when it is first needed."""
+        self.seat = self.seat or Seat(self._end_for_memory)
+        return self.seat
+
+    def _end_for_memory(self) -> bool:
+        """See `Seat.end`."""
+        if self.sending is not None:
+            self.sending.request(Reason.MEMORY)
+            return True
+        if self._is_running or not self.session.is_holding:
+            return False
+        self._ending = self._turns.used_up()
+        self._wake()
+        return True
+
+    def _give_back(self) -> None:
+        """After a statement, the session holds only what its transaction has written."""
+        held_bytes = self.session.held_bytes
+        if held_bytes > SMALL_BYTES or self.seat is not None:
+            seat = self.take_seat()
+            seat.rest(held_bytes)
+            self._turns.leave(seat)
+            if held_bytes <= SMALL_BYTES:
+                self.seat = None

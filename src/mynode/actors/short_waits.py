@@ -1,0 +1,125 @@
+"""Carries out the effects of short statements for rpc_front, so that those which wait together share one request."""
+
+from __future__ import annotations
+
+from math import inf
+from random import Random
+from typing import Generic, TypeVar
+
+import trio
+
+from mynode.actors.links import PeerLinks
+from mynode.actors.mailbox import Forwarded, Inbox
+from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs
+from mynode.actors.state_access import StateAccess
+from mynode.base.errors import MyNodeError
+from mynode.base.ids import NodeId, Term
+from mynode.base.invariant import unreachable
+from mynode.base.limits import BATCH_JOBS, BATCH_PATIENCE_S
+from mynode.mvcc.view import ReadView
+from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Returned
+from mynode.session.effects import Answer, Lock, OpenFreshView, OpenView, RunInBatch, SessionEffect
+from mynode.transactions.lock_messages import Busy
+
+T = TypeVar("T")
+
+
+class ShortWaits(Generic[T]):
+    """The waits of short statements. Answers come through the front's inbox, and end up in `ready`.
+
+    Attributes:
+        ready: statements that can continue, each with its answer or its error.
+
+    Invariant: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        *,
+        front: Inbox[FrontMessage],
+        batcher: Inbox[BatcherMessage],
+        access: StateAccess,
+        links: PeerLinks,
+        random: Random,
+    ) -> None:
+        self._node_id = node_id
+        self._front = front
+        self._batcher = batcher
+        self._access = access
+        self._links = links
+        self._epoch = random.getrandbits(62)
+        self._leader: tuple[NodeId, Term] | None = None
+        self._readers: list[T] = []
+        self._jobs: list[tuple[T, Job]] = []
+        self._sent: dict[int, tuple[T, float]] = {}
+        self._number = 0
+        self.ready: list[tuple[T, Answer]] = []
+
+    def begin(self, statement: T, effect: SessionEffect) -> None:
+        """Begin to wait for an effect. What can be shared leaves with `flush`."""
+        match effect:
+            case OpenFreshView():
+                self._readers.append(statement)
+            case RunInBatch(job):
+                self._jobs.append((statement, job))
+            case Lock():
+                granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, [statement])
+                self._access.ask_locks(effect, granted)
+            case OpenView(at_least):
+                self._access.ask_view(at_least, Forwarded(self._front.post, [statement]))
+            case _:
+                unreachable(f"a short statement cannot wait for {effect}")
+
+    def flush(self) -> None:
+        """Send one request for a fresh view, and the jobs for the batcher."""
+        if self._readers:
+            readers, self._readers = self._readers, []
+            try:
+                self._access.ask_fresh_view(Forwarded(self._front.post, readers))
+            except MyNodeError as error:
+                self.ready += [(statement, error) for statement in readers]
+        while self._jobs:
+            jobs, self._jobs = self._jobs[:BATCH_JOBS], self._jobs[BATCH_JOBS:]
+            numbered = list(enumerate([job for _, job in jobs], self._number + 1))
+            if self._send(numbered):
+                deadline = trio.current_time() + BATCH_PATIENCE_S
+                self._sent.update(enumerate([(statement, deadline) for statement, _ in jobs], self._number + 1))
+                self._number += len(jobs)
+            else:
+                self.ready += [(statement, Returned(is_unsure=False)) for statement, _ in jobs]
+
+    def _send(self, jobs: list[tuple[int, Job]]) -> bool:
+        if self._leader is None:
+            return False
+        leader, term = self._leader
+        requests = BatchRequests(term, self._epoch, jobs)
+        if leader == self._node_id:
+            return self._batcher.post(Jobs(leader, requests))
+        return self._links.post(leader, (requests,))
+
+    def answered(self, message: BatchAnswers) -> None:
+        """Take the batcher's answers."""
+        if message.epoch == self._epoch:
+            sent = self._sent
+            self.ready += [(sent.pop(number)[0], answer) for number, answer in message.answers if number in sent]
+
+    def follow(self, leader: tuple[NodeId, Term] | None) -> None:
+        """Use this node's batcher in this term, or none. The last one may never answer."""
+        self._leader = leader
+        self.give_up(inf)
+
+    def link_broke(self, peer: NodeId) -> None:
+        """Messages to or from this node may be lost."""
+        if self._leader is not None and self._leader[0] == peer:
+            self.give_up(inf)
+
+    @property
+    def deadline(self) -> float:
+        """When the oldest job counts as lost."""
+        return next(iter(self._sent.values()))[1] if self._sent else inf
+
+    def give_up(self, now: float) -> None:
+        """Return the jobs to their sessions whose deadline is not after `now`."""
+        while self._sent and self.deadline <= now:
+            self.ready.append((self._sent.pop(next(iter(self._sent)))[0], Returned(is_unsure=True)))

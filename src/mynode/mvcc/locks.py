@@ -1,0 +1,130 @@
+"""Lock modes, and the notes in which a running statement says which locks it needs.
+
+The modes are PostgreSQL's, four for rows and eight for tables, with the same conflicts. Each mode is one bit, so a set
+of modes is an integer. A statement never waits while it runs: it only notes locks, and `mynode.transactions` acquires
+them afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Set
+from typing import Final, TypeAlias
+
+from msgspec import Struct
+
+from mynode.base.frozen import Frozen
+
+Modes: TypeAlias = int
+Locks: TypeAlias = dict[bytes, Modes]
+"""Modes by the key of a row, of a unique index entry, of a catalog record or of a table (`keyspace.table_of`)."""
+
+FOR_KEY_SHARE: Final = 1 << 0
+FOR_SHARE: Final = 1 << 1
+FOR_NO_KEY_UPDATE: Final = 1 << 2
+FOR_UPDATE: Final = 1 << 3
+ACCESS_SHARE: Final = 1 << 4
+ROW_SHARE: Final = 1 << 5
+ROW_EXCLUSIVE: Final = 1 << 6
+SHARE_UPDATE_EXCLUSIVE: Final = 1 << 7
+SHARE: Final = 1 << 8
+SHARE_ROW_EXCLUSIVE: Final = 1 << 9
+EXCLUSIVE: Final = 1 << 10
+ACCESS_EXCLUSIVE: Final = 1 << 11
+NOWAIT: Final = 1 << 12
+"""Not a mode: added to the modes of a request that must not wait."""
+
+ROW_MODES: Final[Mapping[str, Modes]] = {
+    "KEY SHARE": FOR_KEY_SHARE,
+    "SHARE": FOR_SHARE,
+    "NO KEY UPDATE": FOR_NO_KEY_UPDATE,
+    "UPDATE": FOR_UPDATE,
+}
+TABLE_MODES: Final[Mapping[str, Modes]] = {
+    "ACCESS SHARE": ACCESS_SHARE,
+    "ROW SHARE": ROW_SHARE,
+    "ROW EXCLUSIVE": ROW_EXCLUSIVE,
+    "SHARE UPDATE EXCLUSIVE": SHARE_UPDATE_EXCLUSIVE,
+    "SHARE": SHARE,
+    "SHARE ROW EXCLUSIVE": SHARE_ROW_EXCLUSIVE,
+    "EXCLUSIVE": EXCLUSIVE,
+    "ACCESS EXCLUSIVE": ACCESS_EXCLUSIVE,
+}
+
+_STRONGEST: Final = SHARE_ROW_EXCLUSIVE | EXCLUSIVE | ACCESS_EXCLUSIVE
+_CONFLICTS: Final[Mapping[Modes, Modes]] = {
+    FOR_KEY_SHARE: FOR_UPDATE,
+    FOR_SHARE: FOR_NO_KEY_UPDATE | FOR_UPDATE,
+    FOR_NO_KEY_UPDATE: FOR_SHARE | FOR_NO_KEY_UPDATE | FOR_UPDATE,
+    FOR_UPDATE: FOR_KEY_SHARE | FOR_SHARE | FOR_NO_KEY_UPDATE | FOR_UPDATE,
+    ACCESS_SHARE: ACCESS_EXCLUSIVE,
+    ROW_SHARE: EXCLUSIVE | ACCESS_EXCLUSIVE,
+    ROW_EXCLUSIVE: SHARE | _STRONGEST,
+    SHARE_UPDATE_EXCLUSIVE: SHARE_UPDATE_EXCLUSIVE | SHARE | _STRONGEST,
+    SHARE: ROW_EXCLUSIVE | SHARE_UPDATE_EXCLUSIVE | _STRONGEST,
+    SHARE_ROW_EXCLUSIVE: ROW_EXCLUSIVE | SHARE_UPDATE_EXCLUSIVE | SHARE | _STRONGEST,
+    EXCLUSIVE: ROW_SHARE | ROW_EXCLUSIVE | SHARE_UPDATE_EXCLUSIVE | SHARE | _STRONGEST,
+    ACCESS_EXCLUSIVE: ACCESS_SHARE | ROW_SHARE | ROW_EXCLUSIVE | SHARE_UPDATE_EXCLUSIVE | SHARE | _STRONGEST,
+}
+
+
+class _Conflicts(dict[Modes, Modes]):
+    def __missing__(self, modes: Modes) -> Modes:
+        found = 0
+        for mode, others in _CONFLICTS.items():
+            found |= others if mode & modes else 0
+        self[modes] = found
+        return found
+
+
+CONFLICTS: Final[Mapping[Modes, Modes]] = _Conflicts()
+"""For any set of modes, the modes that conflict with one of them."""
+
+
+def covers(held: Modes, wanted: Modes) -> bool:
+    """Whether the held modes keep out everybody whom the wanted ones would."""
+    return not CONFLICTS[wanted] & ~CONFLICTS[held]
+
+
+class Predicate(Frozen):
+    """A range that was read, in which only some changes matter.
+
+    Attributes:
+        matters: gets the key and the new value (None if it is deleted) of a record that has changed.
+    """
+
+    low: bytes
+    high: bytes
+    matters: Callable[[bytes, bytes | None], bool]
+
+
+class LockNotes(Struct):
+    """What one run of a statement has noted.
+
+    Attributes:
+        busy: keys that other transactions were found to hold in an earlier run; for SKIP LOCKED and NOWAIT.
+        wanted: the locks that it needs beyond those on the rows that it writes.
+        is_explicit: whether some of them cannot be derived from its reads and writes, as with FOR UPDATE.
+        skips: whether it has SKIP LOCKED.
+        skipped: the rows that SKIP LOCKED has left out.
+        predicates: see `Transaction.scan_for`.
+        reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
+        statements: how many statements have begun; functions and triggers run more than one.
+    """
+
+    busy: Set[bytes] = frozenset()
+    wanted: Locks = {}
+    is_explicit: bool = False
+    skips: bool = False
+    skipped: list[bytes] = []
+    predicates: list[Predicate] = []
+    reads_exactly: bool = False
+    statements: int = 0
+
+    def need(self, key: bytes, modes: Modes) -> None:
+        """Note a lock that goes with a read or a write."""
+        self.wanted[key] = self.wanted.get(key, 0) | modes
+
+    def ask(self, key: bytes, modes: Modes) -> None:
+        """Note a lock that the statement asks for."""
+        self.need(key, modes)
+        self.is_explicit = True

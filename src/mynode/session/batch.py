@@ -1,0 +1,238 @@
+"""A batch: short writes and small COMMITs of many sessions, as one transaction and one entry (group commit).
+
+    COMMIT                    from node 2     read a at version 47; a is unchanged at 50 ┐
+    UPDATE c SET n = n + 1    from node 1     reads 5, writes 6                          ├─►  one entry on view 50
+    UPDATE c SET n = n + 1    from node 3     reads 6, writes 7                          ┘
+
+Batches run on the leader, one after another, so they never conflict with each other. With locks alone, a row that all
+clients want could change only once for each round of Raft. A batch on each node would take turns at that row, and share
+a round among the clients of one node only.
+
+**Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
+has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
+statement gets an outcome even if it fails or writes nothing, because what it read is validated with the batch.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import datetime
+from itertools import islice
+from random import Random
+from typing import Final
+
+import msgpack
+import structlog
+
+from mynode.base.errors import MyNodeError
+from mynode.base.ids import SessionId
+from mynode.base.invariant import without_message
+from mynode.base.limits import (
+    BATCH_BYTES,
+    BATCH_CONTEXTS,
+    BATCH_JOBS,
+    BATCH_READS,
+    SHORT_RESULT_BYTES,
+    TOMBSTONES_PER_ENTRY,
+)
+from mynode.base.recently_used import RecentlyUsed
+from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
+from mynode.machine.commands import BatchCommand, Request, TransactionCommand, decode_command
+from mynode.machine.outcomes import Committed, stored_outcome
+from mynode.mvcc.locks import Locks
+from mynode.mvcc.retention import watermark
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.validation import conflict, overwrites
+from mynode.mvcc.view import ReadView
+from mynode.relation.counters import Numbers
+from mynode.relation.databases import find_database
+from mynode.session.api import StatementRequest
+from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
+from mynode.session.short import NeedsSessionError, Shortcut
+from mynode.session.standing import Standing
+from mynode.session.steps import encode_result
+from mynode.sql.engine import SqlEngine
+from mynode.sql.syntax.similar import without_literals
+from mynode.transactions.gate import implied_locks
+from mynode.values.packing import unpack_value
+
+log = structlog.get_logger(__name__)
+
+_MOST: Final = 2**63 - 1
+_UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
+
+
+@dataclass(slots=True)
+class Member:
+    """A job in a batch.
+
+    Attributes:
+        written, present: the keys that it has written, and those whose existence it was the first to rely on.
+        numbers: see `Settled`.
+    """
+
+    request: Request
+    written: list[bytes]
+    present: list[bytes]
+    numbers: dict[int, int] = field(default_factory=dict)
+
+
+class Batches:
+    """Begins the batches of a node. The arguments are those of `Session`."""
+
+    def __init__(self, *, engine: SqlEngine, now: Callable[[], datetime], random: Random) -> None:
+        self._engine = engine
+        self._now = now
+        self._random = random
+        self._contexts: RecentlyUsed[bytes, Standing] = RecentlyUsed(BATCH_CONTEXTS)
+
+    def begin(self, view: ReadView) -> Batch:
+        """An empty batch on this view."""
+        shortcut = Shortcut(self._engine, Transaction(view), self._now(), self._now, self._random)
+        return Batch(shortcut, self._engine, self._standing)
+
+    def _standing(self, context: bytes) -> Standing:
+        standing = self._contexts.get(context)
+        if standing is None:
+            standing = Standing.of_context(context)
+            self._contexts.put(context, len(context), standing)
+        return standing
+
+
+class Batch:
+    """The jobs that have run on one view.
+
+    Invariant: a job that does not become a member leaves nothing behind, except in the read set.
+    """
+
+    def __init__(self, shortcut: Shortcut, engine: SqlEngine, standing_of: Callable[[bytes], Standing]) -> None:
+        self._shortcut = shortcut
+        self._engine = engine
+        self._standing_of = standing_of
+        self._transaction = shortcut.transaction
+        self._members: dict[SessionId, Member] = {}
+        self._result_bytes = self._deletions = 0
+
+    @property
+    def is_full(self) -> bool:
+        """Whether no other job should join. An entry should not leave more tombstones than it removes."""
+        transaction = self._transaction
+        return (
+            len(self._members) >= BATCH_JOBS
+            or self._deletions >= TOMBSTONES_PER_ENTRY
+            or transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
+            or len(transaction.reads) >= BATCH_READS
+        )
+
+    @property
+    def has_writes(self) -> bool:
+        """Whether the batch changes anything."""
+        return bool(self._transaction.writes)
+
+    def add(self, job: Job) -> Member | BatchAnswer | None:
+        """Run a job. Returns it as a member, or its answer, or None if it must wait for the next batch."""
+        try:
+            return self._commit(job) if isinstance(job, BatchedCommit) else self._statement(job)
+        except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
+            return _UNFIT
+        except Exception as error:
+            sql = without_literals(job.sql) if isinstance(job, BatchedStatement) else "COMMIT"
+            log.error("internal error in a batch", sql=sql, exception=without_message(error))
+            return _UNFIT
+
+    def command(self) -> BatchCommand:
+        """The entry to propose."""
+        transaction = self._transaction
+        requests = tuple(self._members[session].request for session in sorted(self._members))
+        return BatchCommand(transaction.version, transaction.reads, transaction.writes.in_order(), requests)
+
+    def blocking(self, member: Member, taken: Locks) -> Locks:
+        """Those of the taken locks that this member needs."""
+        values = self._transaction.writes.values
+        needed = implied_locks([(key, values[key]) for key in member.written], member.present)
+        return {key: modes for key, modes in needed.items() if key in taken}
+
+    @staticmethod
+    def has_outcome(member: Member, view: ReadView) -> bool:
+        """Whether the job has an outcome in this view, or may have had one."""
+        request = member.request
+        return stored_outcome(view, request.session, request.sequence, floor=request.floor) is not None
+
+    def _earlier(self, session: SessionId, sequence: int, floor: int) -> BatchAnswer | None:
+        """The answer to a job that cannot run, because it has an outcome already or would make the entry invalid."""
+        if not (0 < sequence <= _MOST and 0 <= floor <= _MOST and len(session) == 16):
+            return Returned(is_unsure=False)
+        stored = stored_outcome(self._transaction.view, session, sequence, floor=floor)
+        if isinstance(stored, Committed):
+            return Settled(stored.version, stored.result, None)
+        return None if stored is None else Returned(is_unsure=False)
+
+    def _commit(self, job: BatchedCommit) -> Member | BatchAnswer | None:
+        """A transaction whose reads are unchanged in the batch's view could just as well have run on it."""
+        own, shared = decode_command(job.command), self._transaction
+        if not isinstance(own, TransactionCommand) or own.view > shared.version:
+            return Returned(is_unsure=False)
+        if (earlier := self._earlier(own.session, own.sequence, own.floor)) is not None:
+            return earlier
+        if own.view < watermark(shared.view) or conflict(shared.view.tree, own.view, own.reads) is not None:
+            return Lost()
+        if own.session in self._members or overwrites(shared.writes, own.reads):
+            return None
+        shared.reads.add_all(own.reads)
+        for key, value in own.writes:
+            shared.writes.put(key, value)
+        request = Request(own.session, own.sequence, own.floor, own.result)
+        return self._join(Member(request, [key for key, _ in own.writes], list(own.reads.present)))
+
+    def _statement(self, job: BatchedStatement) -> Member | BatchAnswer | None:
+        if job.session in self._members:
+            return None
+        if (earlier := self._earlier(job.session, job.sequence, job.floor)) is not None:
+            return earlier
+        transaction = self._transaction
+        writes, present = transaction.writes, transaction.reads.present
+        numbers, known = Numbers(self._engine.numbers), len(present)
+        savepoint = writes.savepoint()
+        try:
+            result = self._result(job, numbers, savepoint)
+            written = writes.written_since(savepoint)
+        except BaseException:
+            writes.rollback_to(savepoint)
+            numbers.give_back()
+            raise
+        finally:
+            writes.release(savepoint)
+            transaction.notes.is_explicit = False
+        relied_on = list(islice(present, known, None)) if len(present) > known else []
+        return self._join(
+            Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers.last)
+        )
+
+    def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
+        """The encoded result of the statement, or its error if that is due to nothing but the data."""
+        standing, transaction = self._standing_of(job.context), self._transaction
+        parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
+        request = StatementRequest(
+            *(job.session, job.sequence, job.sql, parameters, 0, False, job.floor),
+            parameter_types=job.parameter_types,
+            known_columns=job.known_columns,
+        )
+        transaction.database = find_database(transaction, standing.database)
+        try:
+            result = encode_result(self._shortcut.run(standing, request, numbers, may_write=True))
+        except SqlError as error:
+            if isinstance(error, ProgramLimitExceededError) or error.sqlstate[:2] not in ("22", "23"):
+                raise
+            transaction.writes.rollback_to(savepoint)
+            result = encode_result(error)
+        if len(result) > SHORT_RESULT_BYTES or transaction.notes.is_explicit:
+            raise NeedsSessionError("the statement returns too much, or asks for locks")
+        return result
+
+    def _join(self, member: Member) -> Member:
+        values = self._transaction.writes.values
+        self._members[member.request.session] = member
+        self._result_bytes += len(member.request.result)
+        self._deletions += [values[key] for key in member.written].count(None)
+        return member

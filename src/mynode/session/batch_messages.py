@@ -1,0 +1,90 @@
+"""The messages between the nodes' fronts and the batcher on the leader (`session.batch`). They can be lost."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.base.ids import SessionId, Term, Version
+from mynode.mvcc.locks import Locks
+from mynode.session.api import ColumnInfo, TypeNames
+
+
+class BatchedStatement(Frozen, tag=1):
+    """A short write outside a transaction. The attributes are those of `StatementRequest`, except:
+
+    Attributes:
+        floor: as in `TransactionCommand`.
+        parameters: encoded by `values.packing.pack`.
+        context: the session's user and settings; see `Standing.context`.
+    """
+
+    session: SessionId
+    sequence: int
+    floor: Version
+    sql: str
+    parameters: bytes
+    parameter_types: TypeNames
+    known_columns: tuple[ColumnInfo, ...]
+    context: bytes
+
+
+class BatchedCommit(Frozen, tag=2):
+    """A small transaction, as the encoded `TransactionCommand` that would commit it alone."""
+
+    session: SessionId
+    command: bytes
+
+
+Job: TypeAlias = BatchedStatement | BatchedCommit
+
+
+class Settled(Frozen, tag=1):
+    """The job has this outcome in the outcome table.
+
+    Attributes:
+        numbers: the last number that the statement took from each sequence, for `currval`; None if that is not known.
+    """
+
+    version: Version
+    result: bytes
+    numbers: dict[int, int] | None
+
+
+class Lost(Frozen, tag=2):
+    """The transaction has read something that has changed since."""
+
+
+class Blocked(Frozen, tag=3):
+    """The job needs locks that others hold. If `is_unsure`, an entry with it may still be applied."""
+
+    locks: Locks
+    is_unsure: bool
+
+
+class Returned(Frozen, tag=4):
+    """The job must run alone. `is_unsure` is as in `Blocked`. If `is_unfit`, so will similar ones."""
+
+    is_unsure: bool
+    is_unfit: bool = False
+
+
+BatchAnswer: TypeAlias = Settled | Lost | Blocked | Returned
+
+
+class BatchRequests(Frozen, tag=83):
+    """Jobs for the leader of `term`, each with a number. The numbers of one `epoch`, which is one process, rise."""
+
+    term: Term
+    epoch: int
+    jobs: list[tuple[int, Job]]
+
+
+class BatchAnswers(Frozen, tag=84):
+    """Answers to the jobs with these numbers."""
+
+    epoch: int
+    answers: list[tuple[int, BatchAnswer]]
+
+
+BatchMessage: TypeAlias = BatchRequests | BatchAnswers

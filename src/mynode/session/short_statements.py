@@ -1,0 +1,250 @@
+"""The steps of a session's short statements, which rpc_front runs in batches, without waking the session's task.
+
+| statement                            | runs                             | shares with other sessions         |
+|--------------------------------------|----------------------------------|------------------------------------|
+| a query outside a transaction        | here                             | its fresh view and its plan        |
+| a write outside a transaction        | in the batcher (`session.batch`) | its entry                          |
+| a query or a write in a transaction  | here, by the usual coordinator   | its fresh view, its lock message   |
+| COMMIT of a small transaction        | in the batcher                   | its entry                          |
+| BEGIN, ROLLBACK, any other COMMIT    | here                             |                                    |
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache, partial
+from random import Random
+from typing import Final, TypeAlias
+
+from mynode.base.errors import MyNodeError
+from mynode.base.ids import Version
+from mynode.base.invariant import unreachable
+from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
+from mynode.base.sql_errors import DeadlockError, SqlError
+from mynode.machine.commands import TransactionCommand, encode_command
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import changes_catalog
+from mynode.relation.counters import Numbers
+from mynode.session.api import StatementReply, StatementRequest
+from mynode.session.batch_messages import (
+    BatchAnswer,
+    BatchedCommit,
+    BatchedStatement,
+    Blocked,
+    Job,
+    Lost,
+    Returned,
+    Settled,
+)
+from mynode.session.effects import OpenFreshView, OpenView, RunInBatch
+from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ROLLED_BACK, ExplicitTransactions, lost_conflict
+from mynode.session.runner import Runner
+from mynode.session.short import NeedsSessionError, SharedReads, Shortcut
+from mynode.session.statistics import StatementCounts
+from mynode.session.steps import Steps, WriteResult, decode_result, open_view
+from mynode.session.transaction_block import TransactionBlock
+from mynode.sql.engine import SqlEngine
+from mynode.transactions.coordinator import Level, Submission, command_of
+from mynode.values.packing import pack
+
+ShortSteps: TypeAlias = Steps[StatementReply | None]
+
+
+def _spellings(*statements: str) -> frozenset[str]:
+    return frozenset(text + end for each in statements for text in (each, each.lower()) for end in ("", ";"))
+
+
+BEGINS: Final[dict[str, str | None]] = {
+    **dict.fromkeys(_spellings("BEGIN", "BEGIN TRANSACTION", "START TRANSACTION")),
+    **{text: level.value for level in Level for text in _spellings(f"BEGIN ISOLATION LEVEL {level.value.upper()}")},
+}
+"""What drivers send, and the level that it asks for. Other spellings run alone."""
+_ROLLBACKS: Final = _spellings("ROLLBACK")
+ENDS: Final = _spellings("COMMIT", "END") | _ROLLBACKS
+_FRESH: Final = OpenFreshView()
+_NEWEST: Final = OpenView(0)
+_decode_tag: Final = lru_cache(256)(decode_result)
+
+
+class ShortStatements:
+    """Runs the short statements of one session.
+
+    Its driver can end any wait by throwing `NeedsSessionError`. Invariant: when the steps return None, the statement
+    has left nothing behind but a read set, and `Runner.submission` tells whether a batch may still commit it.
+    """
+
+    __slots__ = ("_engine", "_explicit", "_no_numbers", "_random", "_runner", "_standing")
+
+    def __init__(self, runner: Runner, explicit: ExplicitTransactions, engine: SqlEngine, random: Random) -> None:
+        self._runner = runner
+        self._standing = runner.standing
+        self._explicit = explicit
+        self._engine = engine
+        self._random = random
+        self._no_numbers = Numbers(engine.numbers)
+
+    def run(self, request: StatementRequest, counts: StatementCounts, shared: SharedReads) -> ShortSteps:
+        """The steps of a statement. They return its only reply, or None if it must run alone."""
+        block = self._standing.block
+        try:
+            if block is None and counts.kind == "select":
+                view = yield from open_view(_FRESH)
+                return self._read(request, counts, view, shared)
+            if block is None and counts.kind == "other":
+                self._explicit.begin(request.sequence, BEGINS[request.sql])
+                return self._reply(request, BEGUN, request.floor)
+            if block is None:
+                return (yield from self._write(request, counts))
+            if counts.kind == "other":
+                return (yield from self._end(request, block))
+            return (yield from self._in_block(request, counts, block))
+        except NeedsSessionError:
+            return None
+        except MyNodeError as error:
+            if self._runner.is_unsure(request):
+                return None
+            if request.sql in ENDS:
+                self._standing.end_block()
+            elif block is not None:
+                block.fail()
+            return self._runner.error(request, error, retryable=error.retryable and block is None).reply
+
+    def _reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
+        return self._runner.last_reply(request, version, result.columns or None, result.rows, result.completion)
+
+    def _shortcut(self, transaction: Transaction, block: TransactionBlock | None) -> Shortcut:
+        now = self._runner.now
+        return Shortcut(self._engine, transaction, now() if block is None else block.now, now, self._random)
+
+    # --- outside a transaction ----------------------------------------------------------------------------------------
+
+    def _read(
+        self, request: StatementRequest, counts: StatementCounts, view: ReadView, shared: SharedReads
+    ) -> StatementReply | None:
+        standing = self._standing
+        shortcut = shared.get(database := standing.database)
+        if shortcut is None or shortcut.transaction.view is not view:
+            shortcut = shared[database] = self._shortcut(self._runner.transaction(view, record_reads=False), None)
+        try:
+            return self._reply(
+                request, shortcut.run(standing, request, self._no_numbers, may_write=False), view.version
+            )
+        except MyNodeError:
+            counts.has_failed()
+            return None
+
+    def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
+        standing = self._standing
+        context = standing.context()
+        try:
+            parameters = pack(request.parameters)
+        except (OverflowError, TypeError, ValueError):
+            return None
+        if len(parameters) + len(context) > SHORT_PARAMETER_BYTES or standing.state.settings.is_read_only:
+            return None
+        # A client's very first statement knows no version yet, and the newest view contains no attempt at it.
+        floor = request.floor or (yield from open_view(_NEWEST)).version
+        job = BatchedStatement(
+            *(request.session_id, request.sequence, floor, request.sql, parameters),
+            *(request.parameter_types, request.known_columns, context),
+        )
+        submission = self._runner.submission_of(request, floor)
+        answer = None
+        try:
+            while isinstance(answer := (yield from _in_batch(job, submission)), Blocked):
+                yield from standing.locks.acquire(answer.locks, again=True, is_batched=True)
+        except DeadlockError:
+            return None
+        finally:
+            standing.locks.release_all(is_committed=isinstance(answer, Settled) and answer.numbers is not None)
+        if not isinstance(answer, Settled):
+            if isinstance(answer, Returned) and answer.is_unfit:
+                counts.has_failed()
+            return None
+        if answer.numbers is None:
+            standing.last_numbers.clear()
+        for sequence, number in (answer.numbers or {}).items():
+            standing.last_numbers.pop(sequence, None)
+            standing.last_numbers[sequence] = number
+        result = _decode_tag(answer.result) if answer.result[:1] == b"\x92" else decode_result(answer.result)
+        if isinstance(result, MyNodeError):
+            raise result
+        return self._reply(request, result, answer.version)
+
+    # --- in a transaction ---------------------------------------------------------------------------------------------
+
+    def _in_block(self, request: StatementRequest, counts: StatementCounts, block: TransactionBlock) -> ShortSteps:
+        try:
+            parsed = self._engine.parse(request.sql)
+        except SqlError:
+            return None
+        if block.is_read_only and not parsed.is_read_only:
+            return None
+        coordinator = yield from self._runner.opened(block)
+        work = partial(self._run, request, counts, block, not parsed.is_read_only)
+        if parsed.is_read_only:
+            result = work(coordinator.transaction)
+        else:
+            result = yield from self._explicit.locked(coordinator, parsed, work, block)
+        return self._reply(request, result, coordinator.transaction.version)
+
+    def _run(
+        self,
+        request: StatementRequest,
+        counts: StatementCounts,
+        block: TransactionBlock,
+        may_write: bool,
+        transaction: Transaction,
+    ) -> WriteResult:
+        standing = self._standing
+        numbers = Numbers(self._engine.numbers, standing.last_numbers.copy()) if may_write else self._no_numbers
+        try:
+            result = self._shortcut(transaction, block).run(standing, request, numbers, may_write=may_write)
+        except MyNodeError as error:
+            numbers.give_back()
+            counts.has_failed()
+            raise NeedsSessionError("the statement has failed, or is not short") from error
+        if may_write:
+            standing.last_numbers = numbers.last
+        return result
+
+    def _end(self, request: StatementRequest, block: TransactionBlock) -> ShortSteps:
+        standing, coordinator = self._standing, block.coordinator
+        if request.sql in _ROLLBACKS:
+            standing.end_block()
+            return self._reply(request, ROLLED_BACK, request.floor)
+        if block.deferral.has_notes or standing.cursors:
+            return None
+        version = request.floor if coordinator is None else coordinator.transaction.version
+        if coordinator is not None and coordinator.transaction.writes:
+            transaction = coordinator.transaction
+            if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES or changes_catalog(transaction):
+                return None
+            if not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
+                return None
+            submission = self._explicit.submission_of(request, coordinator)
+            command = yield from command_of(submission, (yield from coordinator.final()), ENCODED_COMMIT)
+            if not isinstance(command, TransactionCommand):
+                unreachable("a small transaction has no parts")
+            answer = yield from _in_batch(BatchedCommit(request.session_id, encode_command(command)), submission)
+            if isinstance(answer, Lost):
+                raise lost_conflict(coordinator.level)
+            if not isinstance(answer, Settled) or answer.result != ENCODED_COMMIT:
+                return None
+            version = answer.version
+            standing.locks.release_all(is_committed=answer.numbers is not None)
+        standing.use(standing.end_block())
+        return self._reply(request, COMMITTED, version)
+
+
+def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:
+    """Hand a job to the batcher. Until it answers, the job may be applied."""
+    was_unsure, submission.is_unsure = submission.is_unsure, True
+    answer = yield RunInBatch(job)
+    if isinstance(answer, Blocked | Returned):
+        submission.is_unsure = was_unsure or answer.is_unsure
+    elif isinstance(answer, Settled | Lost):
+        submission.is_unsure = was_unsure and isinstance(answer, Lost)
+    else:
+        unreachable(f"a job was answered with {answer}")
+    return answer

@@ -1,0 +1,362 @@
+"""The coordinator of one transaction: the loop that runs each statement that writes or locks, and the commit.
+
+    run the statement on the transaction's view, without waiting for anybody
+    acquire the locks that it turns out to need; the grant brings a newer view
+    is what the statement relies on unchanged there?
+        yes   done
+        no    undo it, keep the locks, move to that view, and run it again
+
+| level           | view                              | may move to a newer one     | validated at COMMIT |
+|-----------------|-----------------------------------|-----------------------------|---------------------|
+| READ COMMITTED  | a fresh one for each statement    | always                      | guards              |
+| REPEATABLE READ | one                               | never                       | guards              |
+| SERIALIZABLE    | one                               | if no earlier read changed  | every read          |
+
+A statement that must move but may not fails with 40001.
+
+PostgreSQL locks each row when it reaches it, and evaluates only that row again if it has changed. Running the whole
+statement again keeps the executor free of waits, needs one message for all locks, and gives every statement one
+consistent view.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum
+from itertools import chain
+from typing import Final, TypeVar
+
+from mynode.base.ids import LogIndex, SessionId, Version
+from mynode.base.limits import (
+    KIB,
+    MAX_READ_SET_BYTES,
+    MAX_STORED_RESULT_BYTES,
+    MAX_TRANSACTION_BYTES,
+    OPTIMISTIC_WRITES,
+    WRITES_PART_BYTES,
+)
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import (
+    ForeignKeyViolationError,
+    ProgramLimitExceededError,
+    SerializationFailureError,
+    SqlError,
+    UniqueViolationError,
+)
+from mynode.machine.commands import PartCommand, TransactionCommand
+from mynode.machine.outcomes import Committed, Outcome
+from mynode.mvcc.keyspace import CATALOG
+from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.retention import watermark
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import Write
+from mynode.relation.catalog import Catalog
+from mynode.transactions.effects import OpenView, Steps, offer, open_view, propose_command
+from mynode.transactions.gate import fences
+from mynode.transactions.guards import Guard
+from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.lock_messages import Busy, TurnedAway
+from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of
+
+T = TypeVar("T")
+
+_THOROUGH_RUNS: Final = 2
+"""So many runs of a statement are repeated even if only its searches have changed; a busy table always changes."""
+_RUNS_WITH_ROW_LOCKS: Final = 8
+"""After so many runs whose rows had changed, a statement locks its tables."""
+_MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
+"""Writes of this size fit into one entry, whatever the transaction has read and returns."""
+
+
+class Level(Enum):
+    """The isolation levels, by their names in SQL."""
+
+    READ_COMMITTED = "read committed"
+    REPEATABLE_READ = "repeatable read"
+    SERIALIZABLE = "serializable"
+
+
+@dataclass(slots=True)
+class Submission:
+    """A statement that ends a transaction, and what is known about its earlier attempts.
+
+    Attributes:
+        session, sequence, floor: see `TransactionCommand`.
+        is_unsure: whether this node has sent an entry for it that may still be applied.
+    """
+
+    session: SessionId
+    sequence: int
+    floor: Version
+    is_unsure: bool = False
+
+
+def serialization_failure(level: Level, why: str = "concurrent update") -> SerializationFailureError:
+    """The error for a transaction that cannot continue at its level."""
+    hint = "Run the whole transaction again; it may then succeed."
+    if level is Level.SERIALIZABLE:
+        hint += (
+            " If the application expects PostgreSQL's default level, run once:"
+            " ALTER SYSTEM SET default_transaction_isolation = 'read committed'"
+        )
+    return SerializationFailureError(f"could not serialize access due to {why}", hint=hint)
+
+
+class Coordinator:
+    """One transaction at one level.
+
+    Args:
+        transaction: its view and its writes. At SERIALIZABLE, also everything that it has read.
+        locks: the locks of its session.
+        committed_catalog: returns the catalog in a transaction's view, without the transaction's own changes.
+
+    Attributes:
+        may_move: false while open cursors read the view of a SERIALIZABLE transaction.
+
+    Invariant: a statement that raises leaves no writes and no locks behind.
+    """
+
+    __slots__ = ("_committed_catalog", "_final", "_guards", "level", "locks", "may_move", "transaction")
+
+    def __init__(
+        self,
+        transaction: Transaction,
+        level: Level,
+        locks: HeldLocks,
+        committed_catalog: Callable[[Transaction], Catalog],
+    ) -> None:
+        self.transaction = transaction
+        self.level = level
+        self.locks = locks
+        self.may_move = True
+        self._committed_catalog = committed_catalog
+        self._guards: list[Guard] = []
+        self._final: Transaction | None = None
+        if level is not Level.SERIALIZABLE:
+            transaction.records_searches = False
+            opening = ReadSet()
+            opening.add_all(transaction.reads)
+            self._guards.append(Guard(transaction.version, opening))
+
+    # --- views and savepoints -----------------------------------------------------------------------------------------
+
+    def move_to(self, view: ReadView) -> bool:
+        """Continue on a newer view, unless a read that will be validated differs there. Returns whether it does."""
+        transaction = self.transaction
+        if self.level is Level.SERIALIZABLE:
+            if not (self.may_move and transaction.record_reads and self._all_reads(transaction).holds(view)):
+                return False
+        elif 2 * self._guards[0].version < view.version + watermark(view):  # Soon they could not be checked any more.
+            self._guards = [replace(each, version=view.version) if each.holds(view) else each for each in self._guards]
+        transaction.see(view)
+        return True
+
+    def savepoint(self) -> tuple[int, int]:
+        """Set a savepoint in the write set. The result is for `rollback_to`."""
+        self.transaction.writes.savepoint()
+        return len(self._guards), self.locks.mark()
+
+    def rollback_to(self, number: int, marks: tuple[int, int]) -> None:
+        """Undo the writes after a savepoint, and release their locks. What SERIALIZABLE has read is still validated."""
+        self.transaction.writes.rollback_to(number)
+        del self._guards[marks[0] :]
+        self.locks.release_to(marks[1])
+
+    # --- statements ---------------------------------------------------------------------------------------------------
+
+    def run(self, work: Callable[[Transaction], T], *, is_optimistic: bool = False) -> Steps[T]:
+        """Run a statement until it has its locks and its result is valid. `work` can be called several times.
+
+        Raises the errors of `work` and of `Lock`, or `SerializationFailureError`.
+
+        Args:
+            is_optimistic: the transaction is proposed next, so a small statement leaves its locks to the gate.
+        """
+        writes, mark = self.transaction.writes, self.locks.mark()
+        savepoint = writes.savepoint()
+        try:
+            return (yield from self._run_until_valid(work, savepoint, mark, is_optimistic=is_optimistic))
+        except BaseException:
+            writes.rollback_to(savepoint)
+            self.locks.release_to(mark)
+            raise
+        finally:
+            writes.release(savepoint)
+
+    def _run_until_valid(
+        self, work: Callable[[Transaction], T], savepoint: int, mark: int, *, is_optimistic: bool
+    ) -> Steps[T]:
+        transaction, locks = self.transaction, self.locks
+        busy: set[bytes] = set()
+        restarts, reads_exactly = 0, False
+        while True:
+            statement = transaction.for_statement(busy)
+            statement.notes.reads_exactly = reads_exactly
+            answer = _answer(work, statement)
+            written = transaction.writes.written_since(savepoint)
+            if is_optimistic and not isinstance(answer, SqlError) and _is_for_the_gate(statement, written):
+                transaction.reads.add_all(statement.reads)
+                return answer[0]
+            if statement.notes.skips and not reads_exactly and self.level is Level.SERIALIZABLE:
+                reads_exactly = True  # The rows that a scan reads ahead are those that other workers take next.
+                transaction.writes.rollback_to(savepoint)
+                continue
+            catalog = self._committed_catalog(statement)
+            needs = needs_of(statement, written, catalog, locks.held, escalates=restarts >= _RUNS_WITH_ROW_LOCKS)
+            granted = yield from locks.acquire(needs.locks)
+            if not isinstance(granted, Busy) and self._is_valid(statement, needs, granted, restarts):
+                break
+            transaction.writes.rollback_to(savepoint)
+            if isinstance(granted, Busy):
+                busy.update(granted.keys)
+            elif granted is not None and not self._may_restart(granted):
+                raise self._why_not(work, granted)
+            elif (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
+                locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
+        self._keep(statement, needs, granted, has_failed=isinstance(answer, SqlError))
+        if isinstance(answer, SqlError):
+            raise answer
+        if restarts:
+            locks.release_surplus(mark, needs.locks)
+        return answer[0]
+
+    def _is_valid(self, statement: Transaction, needs: Needs, newest: ReadView | None, restarts: int) -> bool:
+        """Whether the statement's result stands, now that it has its locks."""
+        if newest is None or newest.version == statement.version:
+            return True
+        if not needs.guard.holds(newest):
+            return False
+        if restarts >= _THOROUGH_RUNS or self.level is Level.REPEATABLE_READ:
+            return True
+        if self.level is Level.READ_COMMITTED:  # A function may have searched for something after it locked a row.
+            return statement.notes.statements <= 1
+        return self._all_reads(statement).holds(newest) or not self._may_restart(newest)
+
+    def _may_restart(self, newest: ReadView) -> bool:
+        return self.level is not Level.REPEATABLE_READ and self.move_to(newest)
+
+    def _all_reads(self, transaction: Transaction) -> Guard:
+        reads = transaction.reads
+        if transaction.notes.skipped:
+            skipped = keys_of_rows(transaction.notes.skipped, transaction, self._committed_catalog(transaction))
+            reads = reads.without(skipped)
+        return Guard(transaction.version, reads)
+
+    def _keep(self, statement: Transaction, needs: Needs, newest: ReadView | None, *, has_failed: bool) -> None:
+        """Remember what COMMIT must validate."""
+        if self.level is not Level.SERIALIZABLE:
+            if not has_failed:
+                self._guards.append(needs.guard)
+        elif self.transaction.record_reads:
+            self.transaction.reads.add_all(self._all_reads(statement).reads)
+            if newest is not None and statement.notes.is_explicit:
+                self.move_to(newest)  # Later statements should see what the last holder of the locks has written.
+
+    def _why_not(self, work: Callable[[Transaction], T], newest: ReadView) -> SqlError:
+        """The error of a statement whose rows have changed: a violated constraint if the change explains it."""
+        if self.level is Level.REPEATABLE_READ:
+            trial = self.transaction.for_statement(frozenset())
+            trial.see(newest)
+            if isinstance(answer := _answer(work, trial), UniqueViolationError | ForeignKeyViolationError):
+                return answer
+        return serialization_failure(self.level)
+
+    # --- the end ------------------------------------------------------------------------------------------------------
+
+    @property
+    def needs_fences(self) -> bool:
+        """Whether the entry cannot name its guards exactly, so that harmless writes of others would make it fail."""
+        guards = self._guards
+        return any(guard.predicates for guard in guards) or not ReadSet.fit([guard.reads for guard in guards])
+
+    def validates_at_most(self, items: int) -> bool:
+        """Whether the commit needs no fences, and validates at most this many keys and ranges."""
+        if not self._guards:
+            return len(self.transaction.reads) <= items
+        return (
+            len(self._guards) <= items and not self.needs_fences and sum([len(g.reads) for g in self._guards]) <= items
+        )
+
+    def final(self) -> Steps[Transaction]:
+        """The transaction as it is proposed: with one version and one read set. Raises `SerializationFailureError`."""
+        if not self._guards:
+            return self.transaction
+        if self._final is None:
+            writes, guards = self.transaction.writes, self._guards
+            if self.needs_fences:
+                ranges = (predicate.low for guard in guards for predicate in guard.predicates)
+                rows = (key for guard in guards for key in guard.reads.starts() if key[:1] != CATALOG)
+                yield from self.locks.acquire(fences(chain(writes.values, ranges, rows)))
+            view = yield from open_view(OpenView(self.transaction.version))
+            final = Transaction(view, writes=writes)
+            for guard in guards:
+                if not guard.holds(view):
+                    raise serialization_failure(self.level)
+                final.reads.add_all(guard.reads)
+                for predicate in guard.predicates:
+                    final.reads.add_range(predicate.low, predicate.high)
+            self._final = final
+        return self._final
+
+    def commit(self, submission: Submission, result: bytes, *, waits: bool = True) -> Steps[Outcome | TurnedAway]:
+        """Propose the transaction. If the gate turns it away, wait for the locks, and propose it again if `waits`."""
+        final = yield from self.final()
+        command = yield from command_of(submission, final, result)
+        if not isinstance(command, TransactionCommand):
+            return command
+        while isinstance(outcome := (yield from offer(command)), TurnedAway):
+            submission.is_unsure |= not outcome.is_final
+            yield from self.locks.acquire(outcome.locks, again=True)
+            if not waits:
+                return outcome
+        self.locks.release_all(is_committed=isinstance(outcome, Committed) and not outcome.replayed)
+        return outcome
+
+
+def _answer(work: Callable[[Transaction], T], statement: Transaction) -> tuple[T] | SqlError:
+    """The result of one run, or its error, which may only be due to an outdated view."""
+    try:
+        return (work(statement),)
+    except ProgramLimitExceededError:
+        raise
+    except SqlError as error:
+        return error
+
+
+def _is_for_the_gate(statement: Transaction, written: Sequence[bytes]) -> bool:
+    """Whether the gate can derive all locks of the statement, and a conflict would waste little."""
+    return (
+        not statement.notes.is_explicit
+        and len(written) <= OPTIMISTIC_WRITES
+        and not any(key[:1] == CATALOG for key in written)
+    )
+
+
+def command_of(submission: Submission, transaction: Transaction, result: bytes) -> Steps[TransactionCommand | Outcome]:
+    """The command that commits a transaction. Large writes are proposed before it, in parts, which can fail."""
+    writes = transaction.writes.in_order()
+    parts: list[LogIndex] = []
+    if transaction.writes.size_bytes > _MOST_AT_ONCE_BYTES:
+        for part in _parts(writes):
+            outcome = yield from propose_command(PartCommand(part))
+            if not isinstance(outcome, Committed):
+                return outcome
+            parts.append(outcome.version)
+        writes = ()
+    session, sequence, floor = submission.session, submission.sequence, submission.floor
+    return TransactionCommand(
+        session, sequence, floor, transaction.version, transaction.reads, writes, result, tuple(parts)
+    )
+
+
+def _parts(writes: Sequence[Write]) -> Iterator[tuple[Write, ...]]:
+    """The writes in parts of about `limits.WRITES_PART_BYTES`."""
+    start = size = 0
+    for end, (key, value) in enumerate(writes, 1):
+        size += len(key) + len(value or b"")
+        if size >= WRITES_PART_BYTES or end == len(writes):
+            pause_if_due()
+            yield tuple(writes[start:end])
+            start, size = end, 0

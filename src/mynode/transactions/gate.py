@@ -1,0 +1,157 @@
+"""The gate: every proposal passes the lock table before the leader appends it.
+
+So locks bind everybody, although a short write outside a transaction never asks for one. The gate derives from a
+command the locks that its writer would have needed, and turns it away if somebody else holds one of them.
+
+Locks are released when their entry is appended, not when it is applied. The gate therefore remembers the entries that
+are not applied yet, and a grant names the last one that the new holder must see.
+
+A *fence* is a lock on the commits of a table. Transactions do not hold it while they run; the gate alone asks for it.
+Whoever takes it exclusively can check any condition on the table and commit, without waiting for open transactions.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import islice
+from typing import Final
+
+from mynode.base.errors import ProtocolViolationError
+from mynode.base.ids import LogIndex, SessionId
+from mynode.base.limits import BUSY_KEYS_TOLD
+from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command
+from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, table_of
+from mynode.mvcc.locks import (
+    ACCESS_SHARE,
+    FOR_KEY_SHARE,
+    FOR_NO_KEY_UPDATE,
+    FOR_UPDATE,
+    NOWAIT,
+    ROW_EXCLUSIVE,
+    ROW_SHARE,
+    SHARE_ROW_EXCLUSIVE,
+    Locks,
+)
+from mynode.mvcc.writeset import Write
+from mynode.transactions.lock_table import LockTable, Owner
+
+FENCE: Final = b"\xff"
+"""The first byte of a fence's key. Fences sort last, and their holders wait for nothing but other fences."""
+_WEAK: Final = ACCESS_SHARE | ROW_SHARE | ROW_EXCLUSIVE | NOWAIT
+"""A holder of only these table modes depends on the table's definition, but not on all its rows."""
+
+Commit = TransactionCommand | BatchCommand
+
+
+def fence_of(key: bytes) -> bytes:
+    """The fence that keeps this key from changing: that of its table, or that of the whole catalog."""
+    return FENCE + (CATALOG if key[:1] == CATALOG else table_of(key))
+
+
+def fences(keys: Iterable[bytes]) -> Locks:
+    """The exclusive fences for these keys, in the order in which they must be taken."""
+    starts = {key[:TABLE_BYTES] for key in keys}
+    names = {fence_of(start) for start in starts if start[:1] in (CATALOG, ROWS, INDEXES)}
+    return dict.fromkeys(sorted(names), SHARE_ROW_EXCLUSIVE)
+
+
+def implied_locks(writes: Iterable[Write], present: Iterable[bytes]) -> Locks:
+    """The locks that these writes need, and the rows whose existence they rely on. Tables come first, fences last."""
+    rows = dict.fromkeys(present, FOR_KEY_SHARE)
+    tables = {table_of(key): ROW_SHARE for key in rows}
+    starts: set[bytes] = set()
+    for key, value in writes:
+        rows[key] = FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE
+        starts.add(key[:TABLE_BYTES])
+    tables.update((table_of(start), ROW_EXCLUSIVE) for start in sorted(starts) if start[:1] in (ROWS, INDEXES))
+    return tables | rows | dict.fromkeys(fences(starts), ROW_EXCLUSIVE)
+
+
+def commit_of(payload: bytes) -> Commit | None:
+    """The command, if it commits a transaction. The state machine deals with invalid ones."""
+    try:
+        command = decode_command(payload)
+    except ProtocolViolationError:
+        return None
+    return command if isinstance(command, Commit) else None
+
+
+def statements_of(command: Commit) -> Iterator[tuple[SessionId, int]]:
+    """The session and the sequence number of each statement that the command ends."""
+    for request in command.requests if isinstance(command, BatchCommand) else (command,):
+        yield request.session, request.sequence
+
+
+def in_the_way(table: LockTable, command: Commit, owners: Collection[Owner]) -> Locks:
+    """The locks for which the command's sessions must wait; empty if it may be appended."""
+    needed, is_batch = implied_locks(command.writes, command.reads.present), isinstance(command, BatchCommand)
+    taken = (key for key, modes in needed.items() if table.is_in_the_way(key, modes, owners, is_batch=is_batch))
+    found = {key: needed[key] for key in islice(taken, BUSY_KEYS_TOLD)}
+    if any(key[:1] == FENCE for key in found):  # With only some fences, it could be turned away again and again.
+        found = {key: modes for key, modes in needed.items() if key[:1] == FENCE or key in found}
+    return found
+
+
+class _Entry:
+    """An entry that is not applied yet. It is decoded only if somebody is granted a lock meanwhile."""
+
+    __slots__ = ("_changes_all", "_keys", "_payload", "_released", "index")
+
+    def __init__(self, index: LogIndex, payload: bytes | Commit, released: Sequence[Locks]) -> None:
+        self.index = index
+        self._payload = payload
+        self._released = released
+        self._keys: set[bytes] | None = None
+        self._changes_all = False
+
+    def concerns(self, keys: Collection[bytes]) -> bool:
+        """Whether a new holder of these rows, and of weak locks on their tables, must see this entry."""
+        if self._keys is None:
+            command = commit_of(self._payload) if isinstance(self._payload, bytes) else self._payload
+            self._keys = set() if command is None else {*dict(command.writes), *command.reads.present}
+            held_tables = (modes & ~_WEAK for locks in self._released for key, modes in locks.items() if _is_table(key))
+            self._changes_all = any(held_tables) or (command is not None and _changes_catalog(command))
+            self._keys.update(*self._released)
+        return self._changes_all or not self._keys.isdisjoint(keys)
+
+
+def _is_table(key: bytes) -> bool:
+    return len(key) == TABLE_BYTES and key[:1] == ROWS
+
+
+def _changes_catalog(command: Commit) -> bool:
+    """A transaction in parts may, too: its keys are not known here."""
+    has_parts = isinstance(command, TransactionCommand) and bool(command.parts)
+    return has_parts or any(key[:1] == CATALOG for key, _ in command.writes[:1])
+
+
+class Unapplied:
+    """The entries that this leader has appended, but not applied yet.
+
+    Args:
+        inherited: the end of the log when the term began. Nothing is known about entries up to there.
+    """
+
+    def __init__(self, inherited: LogIndex) -> None:
+        self._settled = inherited
+        self._entries: deque[_Entry] = deque()
+
+    def add(self, index: LogIndex, payload: bytes | Commit, released: Sequence[Locks]) -> None:
+        """The entry is in the log at or before `index`, and has released these locks."""
+        self._entries.append(_Entry(index, payload, released))
+
+    def applied(self, index: LogIndex) -> None:
+        """The leader has applied the log up to here."""
+        self._settled = max(self._settled, index)
+        while self._entries and self._entries[0].index <= index:
+            self._entries.popleft()
+
+    def index_for(self, locks: Locks) -> LogIndex:
+        """The index that a view must have reached before the new holder of these locks relies on it."""
+        if not self._entries:
+            return self._settled
+        rows = [key for key in locks if not _is_table(key)]
+        needs_all = any(key[:1] == FENCE or (_is_table(key) and modes & ~_WEAK) for key, modes in locks.items())
+        last = next((entry.index for entry in reversed(self._entries) if needs_all or entry.concerns(rows)), 0)
+        return max(last, self._settled)

@@ -1,0 +1,46 @@
+"""Guards: the reads that must still hold at COMMIT, below SERIALIZABLE.
+
+A weaker level does not validate what a query has searched for. It still validates every other read: the rows that a
+statement has changed or locked, the checks of unique and foreign keys, and the definitions of its tables. So
+constraints hold and no update is lost at any level, even if a lock was lost. Each guard has the version of its
+statement's view. At COMMIT all are checked against the newest view, and the entry is validated from there on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from mynode.base.frozen import Frozen
+from mynode.base.ids import Version
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.mvcc.locks import Predicate
+from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.retention import watermark
+from mynode.mvcc.validation import conflict
+from mynode.mvcc.view import ReadView
+
+
+class Guard(Frozen):
+    """What was read at one version."""
+
+    version: Version
+    reads: ReadSet
+    predicates: Sequence[Predicate] = ()
+
+    def holds(self, view: ReadView) -> bool:
+        """Whether a newer view gives the same answers. False if that is not known, since the history is gone."""
+        if view.version == self.version or not (self.reads or self.predicates):
+            return True
+        if self.version < watermark(view):
+            return False
+        for part in self.reads.in_parts():
+            pause_if_due()
+            if conflict(view.tree, self.version, part) is not None:
+                return False
+        return not any(self._is_affected(view, predicate) for predicate in self.predicates)
+
+    def _is_affected(self, view: ReadView, predicate: Predicate) -> bool:
+        return view.newest_exceeds(predicate.low, predicate.high, self.version) and any(
+            version > self.version and predicate.matters(key, value)
+            for key, (version, value) in with_pauses(view.tree.scan(predicate.low, predicate.high))
+        )

@@ -1,0 +1,131 @@
+"""The locks that one session holds, in the order in which it got them, so that a savepoint can release some."""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from itertools import islice
+
+from mynode.base.ids import SessionId
+from mynode.base.invariant import unreachable
+from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
+from mynode.base.pausing import pause_if_due
+from mynode.mvcc.locks import NOWAIT, Locks, Modes, covers
+from mynode.mvcc.view import ReadView
+from mynode.transactions.effects import Lock, Steps
+from mynode.transactions.gate import FENCE
+from mynode.transactions.lock_messages import Busy, Holder, Release
+
+
+class HeldLocks:
+    """Acquiring is an effect. Releasing never waits: the session's actor sends `releases` before anything else.
+
+    A lock counts as held from the moment it is requested. So releasing it also withdraws the request, whatever the
+    leader has done with it meanwhile.
+
+    Attributes:
+        session, sequence: the current statement; see `Holder`.
+        timeout_ms: its `lock_timeout`.
+        releases: each with whether others may be waiting for it.
+
+    Invariant: undoing `_undo` from the end leaves `held` empty.
+    """
+
+    __slots__ = ("_fences", "_pid", "_undo", "held", "releases", "sequence", "session", "timeout_ms")
+
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
+        self.session: SessionId = b""
+        self.sequence = 0
+        self.timeout_ms = 0
+        self.held: Locks = {}
+        self.releases: list[tuple[Release, bool]] = []
+        self._undo: list[tuple[bytes, Modes]] = []
+        """Keys, each with the modes that it had before."""
+        self._fences: list[bytes] = []
+
+    def mark(self) -> int:
+        """A point to which `release_to` returns."""
+        return len(self._undo)
+
+    def acquire(self, wanted: Locks, *, again: bool = False, is_batched: bool = False) -> Steps[ReadView | Busy | None]:
+        """Get these locks; None if all are held already. After `Busy` or an error, no more are held than before.
+
+        Args:
+            again: ask for held locks too, because the gate has not found them.
+            is_batched: see `Holder`.
+        """
+        held = self.held
+        missing: Locks = {}
+        for key, modes in wanted.items():
+            pause_if_due()
+            if again or key not in held or not covers(held[key], modes):
+                missing[key] = modes
+        if not missing:
+            return None
+        holder = Holder(self._pid, self.session, self.sequence, is_batched)
+        if self._fences:  # Commits wait for a fence, so its holder must not wait for their locks.
+            answer = yield from self._request(holder, {key: modes | NOWAIT for key, modes in missing.items()})
+            if not isinstance(answer, Busy):
+                return answer
+            self._reduce(dict.fromkeys(self._fences, 0))
+        return (yield from self._request(holder, missing))
+
+    def _request(self, holder: Holder, locks: Locks) -> Steps[ReadView | Busy]:
+        mark, answer = self.mark(), None
+        try:
+            for part in _parts(locks):
+                for key, modes in part.items():
+                    pause_if_due()
+                    before = self.held.get(key, 0)
+                    self._undo.append((key, before))
+                    self.held[key] = before | modes & ~NOWAIT
+                self._fences += [key for key in part if key[:1] == FENCE]
+                answer = None
+                answer = yield Lock(holder, part, self.timeout_ms)
+                if isinstance(answer, Busy):
+                    break
+        finally:
+            if not isinstance(answer, ReadView):
+                self.release_to(mark)
+        return answer if isinstance(answer, ReadView | Busy) else unreachable(f"a lock was answered with {answer}")
+
+    def release_to(self, mark: int) -> None:
+        """Release what was acquired after the mark."""
+        if mark == 0:
+            self.release_all()
+        elif mark < len(self._undo):
+            self._reduce(dict(reversed(self._undo[mark:])))
+            del self._undo[mark:]
+
+    def release_surplus(self, mark: int, needed: Container[bytes]) -> None:
+        """Release the keys that were acquired after the mark, but are not needed. Fences stay."""
+        before = dict(reversed(self._undo[mark:]))
+        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] != FENCE}
+        if surplus:
+            self._reduce(surplus)
+
+    def release_all(self, *, is_committed: bool = False) -> None:
+        """Release everything. After a commit nobody waits for the message, since the entry has released the locks."""
+        if self._undo:
+            self.held, self._undo, self._fences = {}, [], []
+            self.releases.append((Release(self._pid, None), not is_committed))
+
+    def _reduce(self, kept: Locks) -> None:
+        held = self.held
+        for key, modes in kept.items():
+            if left := held.pop(key, 0) & modes:
+                held[key] = left
+        self._fences = [key for key in self._fences if key in held]
+        self.releases += [(Release(self._pid, part), True) for part in _parts(kept)]
+
+
+def _parts(locks: Locks) -> list[Locks]:
+    """The locks in portions that neither fill a message nor keep the leader busy for long."""
+    if len(locks) <= 64:
+        return [locks]
+    parts: list[Locks] = []
+    rest = iter(locks.items())
+    size = max(1, min(LOCKS_PER_REQUEST, LOCK_REQUEST_BYTES // max(map(len, locks))))
+    while part := dict(islice(rest, size)):
+        parts.append(part)
+    return parts

@@ -1,0 +1,148 @@
+"""A node's side of locking: it brings its sessions' requests to the leader, and remembers what they hold.
+
+What it remembers is the truth from which a lock table is rebuilt: after a change of the leader or a lost message, it
+declares everything again. So sessions notice neither.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from mynode.base.ids import Term
+from mynode.base.limits import MAX_DECLARED_BYTES
+from mynode.mvcc.keyspace import TABLE_BYTES
+from mynode.mvcc.locks import NOWAIT, Locks
+from mynode.transactions.lock_messages import (
+    Acquire,
+    Busy,
+    Deadlocked,
+    Granted,
+    Hold,
+    Holder,
+    LockAnswer,
+    LockAnswers,
+    LockRequests,
+    Operation,
+    Release,
+)
+
+
+@dataclass(slots=True)
+class _Session:
+    holder: Holder
+    held: Locks = field(default_factory=dict)
+    request: Acquire | None = None
+
+
+class LockClient:
+    """The locks of one node's sessions.
+
+    Args:
+        epoch: a number that no earlier process of this node has used.
+
+    Attributes:
+        is_due: whether `flush` has a message.
+
+    Invariants: `_pending` has the sessions with a request, by its number. A request stays there after it is granted,
+    until `done`: the entries that its grant names may be lost with their leader, and then it is made again.
+    """
+
+    def __init__(self, epoch: int) -> None:
+        self._epoch = epoch
+        self._term: Term | None = None
+        self._sessions: dict[int, _Session] = {}
+        self._pending: dict[int, _Session] = {}
+        self._operations: list[Operation] = []
+        self.is_due = False
+        self._sent = self._acknowledged = self._received = 0
+
+    @property
+    def needs_ticks(self) -> bool:
+        """Whether the leader must keep hearing from this node."""
+        return bool(self._sessions or self._operations) or self._acknowledged < self._sent
+
+    def acquire(self, request: Acquire) -> None:
+        """Ask for locks."""
+        session = self._sessions.get(request.holder.pid)
+        if session is None:
+            session = self._sessions[request.holder.pid] = _Session(request.holder)
+        session.holder, session.request, self._pending[request.number] = request.holder, request, session
+        self._operations.append(request)
+        self.is_due = True
+
+    def done(self, number: int) -> None:
+        """The session has its answer."""
+        session = self._pending.pop(number, None)
+        if session is not None:
+            session.request = None
+
+    def release(self, release: Release, *, is_urgent: bool) -> int | None:
+        """Release locks. Returns the number of the request that this withdraws, if there is one."""
+        session = self._sessions.get(release.pid)
+        if session is None:
+            return None
+        withdrawn = None if session.request is None else session.request.number
+        if withdrawn is not None:
+            self.done(withdrawn)
+        held = session.held
+        for key, modes in (release.kept or {}).items():
+            if left := held.pop(key, 0) & modes:
+                held[key] = left
+        if release.kept is None or not held:
+            del self._sessions[release.pid]
+            release = Release(release.pid, None)
+        if self._term is not None:
+            self._operations.append(release)
+        self.is_due |= is_urgent
+        return withdrawn
+
+    def follow(self, term: Term | None) -> None:
+        """Begin a new epoch with the leader of this term; None if no leader keeps locks."""
+        self._term, self._epoch = term, self._epoch + 1
+        self._sent = self._acknowledged = self._received = 0
+        self._operations, self.is_due = [], True
+
+    def tick(self) -> None:
+        """Show the leader that this node is alive. Its answer shows whether a message was lost."""
+        self.is_due |= self.needs_ticks
+
+    def receive(self, message: LockAnswers) -> list[LockAnswer]:
+        """The new answers to requests that are still pending."""
+        if message.epoch != self._epoch or (message.number is not None and message.number < self._received):
+            return []
+        if message.number != self._received:
+            self.follow(self._term)
+            return []
+        self._received += 1
+        self._acknowledged = message.received
+        answers = [answer for answer in message.answers if answer.number in self._pending]
+        for answer in answers:
+            session = self._pending[answer.number]
+            if isinstance(answer, Granted) and session.request is not None:
+                held = session.held
+                for key, modes in session.request.locks.items():
+                    held[key] = held.get(key, 0) | modes & ~NOWAIT
+            elif isinstance(answer, Busy | Deadlocked):
+                self.done(answer.number)
+        return answers
+
+    def flush(self) -> LockRequests | None:
+        """The next message for the leader, if one is due."""
+        if self._term is None:
+            self._operations, self.is_due = [], False
+            return None
+        if not self.is_due:
+            return None
+        operations = self._operations if self._sent else self._declaration()
+        self._operations, self.is_due, self._sent = [], False, self._sent + 1
+        return LockRequests(self._term, self._epoch, self._sent - 1, operations)
+
+    def _declaration(self) -> list[Operation]:
+        """All locks and requests. If they do not fit into a message, the largest holders keep only their tables."""
+        operations: list[Operation] = []
+        room = MAX_DECLARED_BYTES
+        for session in sorted(self._sessions.values(), key=lambda session: len(session.held)):
+            room -= sum(map(len, session.held)) + 8 * len(session.held)
+            held = {key: modes for key, modes in session.held.items() if room >= 0 or len(key) == TABLE_BYTES}
+            operations.append(Hold(session.holder, held))
+        return operations + [session.request for session in self._pending.values() if session.request is not None]

@@ -1,0 +1,266 @@
+"""The leader's side of locking, for one term: it serves the lock clients of all nodes, and keeps the gate.
+
+**Failover.** Locks live only in memory. A new leader grants nothing and keeps the gate shut until every reachable node
+has declared the locks that its sessions hold, or until `GRACE_TICKS` have passed.
+
+**Expiry.** A lock lasts as long as its transaction and its node. The locks of a node that has been silent for
+`SILENCE_TICKS`, or for `BROKEN_TICKS` after its link broke, are dropped. If the node returns, it declares them again;
+its transactions fail only if their rows have changed meanwhile.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Final, assert_never
+
+from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
+from mynode.raft.effects import Offered
+from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
+from mynode.transactions.lock_messages import (
+    Acquire,
+    Granted,
+    Hold,
+    Holder,
+    LockAnswer,
+    LockAnswers,
+    LockMessage,
+    LockRequests,
+    Operation,
+    Queued,
+    Release,
+    TurnedAway,
+)
+from mynode.transactions.lock_table import LockTable, Owner
+
+GRACE_TICKS: Final = 2
+BROKEN_TICKS: Final = 4
+SILENCE_TICKS: Final = 20
+
+
+@dataclass(slots=True)
+class _Client:
+    """One epoch of a node's lock client.
+
+    Attributes:
+        received, sent: how many messages have come and gone.
+        owners: its sessions that hold locks or wait, by process id.
+        answers: those that are not sent yet. With `is_due`, a message is sent even if there are none.
+        patience: how many more ticks it may be silent.
+    """
+
+    epoch: int
+    received: int = 0
+    sent: int = 0
+    owners: dict[int, Owner] = field(default_factory=dict)
+    answers: list[LockAnswer] = field(default_factory=list)
+    is_due: bool = False
+    patience: int = SILENCE_TICKS
+
+
+class LockManager:
+    """Takes requests and proposals; `admit` and `flush` return what follows from them.
+
+    Args:
+        last_index: the end of the log when the term began.
+        awaited: the nodes that must declare their locks first.
+        has_locks: whether a node's release of MyNode takes part in locking. Proposals of other nodes always pass.
+
+    Invariants: `_by_session` has the owners of all clients. While `_admitted` is not empty, raft has not said yet
+    where these proposals are in the log; until then no grant leaves and nothing more is admitted.
+    """
+
+    def __init__(
+        self, term: Term, last_index: LogIndex, awaited: Iterable[NodeId], has_locks: Callable[[NodeId], bool]
+    ) -> None:
+        self.term = term
+        self.table = LockTable()
+        self._has_locks = has_locks
+        self._unapplied = Unapplied(last_index)
+        self._awaited = set(awaited)
+        self._grace_ticks = GRACE_TICKS
+        self._early: list[tuple[NodeId, _Client, Operation]] = []
+        """The operations that came while declarations were missing."""
+        self._clients: dict[NodeId, _Client] = {}
+        self._by_session: dict[SessionId, list[Owner]] = {}
+        self._offered: dict[ProposalId, Offered] = {}
+        self._admitted: dict[ProposalId, bytes | Commit] = {}
+        self._outbox: list[tuple[NodeId, LockMessage]] = []
+        self._turned_away: list[tuple[NodeId, LockMessage]] = []
+        self._newly_waiting: list[SessionId] = []
+
+    @property
+    def needs_ticks(self) -> bool:
+        """Whether anything can expire."""
+        return bool(self._awaited or self._by_session)
+
+    def owners(self) -> list[Owner]:
+        """All sessions that hold locks or wait."""
+        return [owner for client in self._clients.values() for owner in client.owners.values()]
+
+    # --- lock clients -------------------------------------------------------------------------------------------------
+
+    def receive(self, node: NodeId, message: LockRequests) -> None:
+        """Handle a message of a node's lock client."""
+        if message.term != self.term:
+            return
+        client = self._clients.get(node)
+        if message.number == 0 and (client is None or client.epoch != message.epoch):
+            self._drop(node)
+            client = self._clients[node] = _Client(message.epoch)
+        if client is None or client.epoch != message.epoch or message.number > client.received:
+            self._outbox.append((node, LockAnswers(message.epoch, None, 0, [])))
+        elif message.number == client.received:
+            client.received += 1
+            client.patience = SILENCE_TICKS
+            client.is_due |= not message.operations
+            for operation in message.operations:
+                if self._awaited and not isinstance(operation, Hold):
+                    self._early.append((node, client, operation))
+                else:
+                    self._operate(node, client, operation)
+            if self._awaited:
+                self._stop_awaiting({node})
+
+    def _operate(self, node: NodeId, client: _Client, operation: Operation) -> None:
+        match operation:
+            case Acquire(holder):
+                self.table.acquire(self._owner(node, client, holder), operation)
+            case Release(pid, kept):
+                if (owner := client.owners.get(pid)) is not None:
+                    self.table.release(owner, kept)
+                    if not owner.held:
+                        self._forget(client, owner)
+            case Hold(holder, locks):
+                self.table.hold(self._owner(node, client, holder), locks)
+            case _:
+                assert_never(operation)
+
+    def _owner(self, node: NodeId, client: _Client, holder: Holder) -> Owner:
+        owner = client.owners.get(holder.pid)
+        if owner is not None and owner.holder.session == holder.session:
+            return owner
+        if owner is None:
+            owner = Owner(node, holder)
+        else:
+            self._forget(client, owner)
+        owner.holder, client.owners[holder.pid] = holder, owner
+        self._by_session.setdefault(holder.session, []).append(owner)
+        return owner
+
+    def _forget(self, client: _Client, owner: Owner) -> None:
+        del client.owners[owner.holder.pid]
+        namesakes = self._by_session[owner.holder.session]
+        namesakes.remove(owner)
+        if not namesakes:
+            del self._by_session[owner.holder.session]
+
+    def _drop(self, node: NodeId) -> None:
+        client = self._clients.pop(node, None)
+        if client is not None:
+            for owner in list(client.owners.values()):
+                self.table.release(owner)
+                self._forget(client, owner)
+            self.table.granted = [each for each in self.table.granted if each[0].node != node]
+            self.table.answers = [each for each in self.table.answers if each[0].node != node]
+
+    def _stop_awaiting(self, nodes: set[NodeId]) -> None:
+        self._awaited = self._awaited - nodes
+        if not self._awaited:
+            early, self._early = self._early, []
+            for node, client, operation in early:
+                if self._clients.get(node) is client:
+                    self._operate(node, client, operation)
+
+    def link_broke(self, node: NodeId) -> None:
+        """The node may be dead."""
+        if (client := self._clients.get(node)) is not None:
+            client.patience = min(client.patience, BROKEN_TICKS)
+        self._stop_awaiting({node})
+
+    def tick(self) -> None:
+        """Count the time for declarations, and the silence of nodes with locks."""
+        self._grace_ticks -= 1
+        if self._grace_ticks <= 0:
+            self._stop_awaiting(self._awaited)
+        for node, client in list(self._clients.items()):
+            client.patience -= bool(client.owners)
+            if client.patience <= 0:
+                self._drop(node)
+
+    # --- the gate -----------------------------------------------------------------------------------------------------
+
+    def offer(self, offered: Sequence[Offered]) -> None:
+        """Raft would append these proposals."""
+        self._offered.update((each.proposal.id, each) for each in offered)
+
+    def admit(self) -> list[Offered]:
+        """The proposals that may be appended now. If there are any, raft answers with `appended`."""
+        if self._admitted or self._awaited or not self._offered:
+            return []
+        admitted: list[Offered] = []
+        offered, self._offered = self._offered, {}
+        for id_, each in offered.items():
+            command = commit_of(each.proposal.payload) if self.table else None
+            locks = None if command is None else in_the_way(self.table, command, self._owners_of(command))
+            if locks and self._has_locks(each.origin):
+                self._turned_away.append((each.origin, TurnedAway(id_, locks)))
+            else:
+                self._admitted[id_] = command or each.proposal.payload
+                admitted.append(each)
+        return admitted
+
+    def turned_away(self) -> list[tuple[NodeId, LockMessage]]:
+        """Take the messages for the nodes whose proposals `admit` has refused."""
+        messages, self._turned_away = self._turned_away, []
+        return messages
+
+    def appended(self, ids: Iterable[ProposalId], last_index: LogIndex) -> None:
+        """These admitted proposals are in the log, which ends at `last_index`. Their locks are released."""
+        admitted, self._admitted = self._admitted, {}
+        for id_ in ids:
+            command = admitted[id_]
+            owners = () if isinstance(command, bytes) else self._owners_of(command)
+            self._unapplied.add(last_index, command, [owner.held for owner in owners])
+            for owner in owners:
+                if owner.request is None:
+                    self.table.release(owner)
+                    self._forget(self._clients[owner.node], owner)
+
+    def _owners_of(self, command: Commit) -> dict[Owner, None]:
+        by_session = self._by_session
+        return {
+            owner: None
+            for session, sequence in statements_of(command)
+            for owner in by_session.get(session, ())
+            if owner.holder.sequence <= sequence
+        }
+
+    # --- answers ------------------------------------------------------------------------------------------------------
+
+    def newly_waiting(self) -> list[SessionId]:
+        """Take the sessions that `flush` has told to wait."""
+        sessions, self._newly_waiting = self._newly_waiting, []
+        return sessions
+
+    def flush(self, applied_index: LogIndex) -> list[tuple[NodeId, LockMessage]]:
+        """The messages to send. `applied_index` is that of this node."""
+        table = self.table
+        table.wake()
+        self._unapplied.applied(applied_index)
+        answers: list[tuple[Owner, LockAnswer]] = [*table.answers]
+        table.answers.clear()
+        if table.granted and not self._admitted:
+            index_for = self._unapplied.index_for
+            answers += [(owner, Granted(request.number, index_for(request.locks))) for owner, request in table.granted]
+            table.granted.clear()
+        for owner, answer in answers:
+            self._clients[owner.node].answers.append(answer)
+            if isinstance(answer, Queued):
+                self._newly_waiting.append(owner.holder.session)
+        outbox, self._outbox = self._outbox, []
+        for node, client in self._clients.items():
+            if client.answers or client.is_due:
+                outbox.append((node, LockAnswers(client.epoch, client.sent, client.received, client.answers)))
+                client.sent, client.answers, client.is_due = client.sent + 1, [], False
+        return outbox

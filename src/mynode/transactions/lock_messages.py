@@ -1,0 +1,121 @@
+"""The messages between a node's lock client and the leader's lock manager.
+
+Links between nodes lose and repeat messages. So both directions are numbered within an *epoch*. After a gap, or with a
+new leader, the client begins a new epoch, whose first message declares all that the node holds and waits for.
+"""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.base.ids import LogIndex, ProposalId, SessionId, Term
+from mynode.mvcc.locks import Locks
+
+
+class Holder(Frozen):
+    """Who asks for locks.
+
+    Attributes:
+        pid: the process id of the session.
+        session, sequence: its current statement. An entry of this or a later statement releases the locks.
+        is_batched: whether the statement will run in the batcher. Such holders do not conflict with each other.
+    """
+
+    pid: int
+    session: SessionId
+    sequence: int
+    is_batched: bool = False
+
+
+class Acquire(Frozen, tag=1):
+    """Take these locks in their order. Answered under `number`, which is unique on its node."""
+
+    holder: Holder
+    number: int
+    locks: Locks
+
+
+class Release(Frozen, tag=2):
+    """Stop waiting, and keep only the given modes of the given keys. If `kept` is None, release everything."""
+
+    pid: int
+    kept: Locks | None
+
+
+class Hold(Frozen, tag=3):
+    """In the first message of an epoch: an earlier leader, or an earlier epoch, has granted these locks."""
+
+    holder: Holder
+    locks: Locks
+
+
+Operation: TypeAlias = Acquire | Release | Hold
+
+
+class LockRequests(Frozen, tag=80):
+    """From a node to the leader of `term`. Without operations, it only shows that the node is alive."""
+
+    term: Term
+    epoch: int
+    number: int
+    operations: list[Operation]
+
+
+class Granted(Frozen, tag=1):
+    """All locks are held. Whatever their earlier holders committed is in the log at or before `index`."""
+
+    number: int
+    index: LogIndex
+
+
+class Busy(Frozen, tag=2):
+    """A lock with NOWAIT is taken. `keys` names it, and other rows of its table that would be refused too."""
+
+    number: int
+    keys: list[bytes]
+
+
+class Queued(Frozen, tag=3):
+    """The request waits for another holder; a final answer follows."""
+
+    number: int
+
+
+class Deadlocked(Frozen, tag=4):
+    """The request would wait for holders that wait for it. `pids` is the cycle, beginning with the request's own."""
+
+    number: int
+    pids: list[int]
+
+
+LockAnswer: TypeAlias = Granted | Busy | Queued | Deadlocked
+
+
+class LockAnswers(Frozen, tag=81):
+    """From the leader to a node.
+
+    Attributes:
+        number: None if the leader has missed a message of this epoch.
+        received: how many messages of this epoch the leader has got.
+    """
+
+    epoch: int
+    number: int | None
+    received: int
+    answers: list[LockAnswer]
+
+
+class TurnedAway(Frozen, tag=82):
+    """The gate did not let a proposal into the log, because it needs these locks, which others hold.
+
+    Attributes:
+        is_final: whether the proposal never left its node. Otherwise a copy may be in the log of another leader.
+    """
+
+    proposal: ProposalId
+    locks: Locks
+    is_final: bool = False
+
+
+LockMessage: TypeAlias = LockRequests | LockAnswers | TurnedAway

@@ -1,0 +1,270 @@
+"""The lock table: who holds which keys in which modes, who waits, and whether waiting is a deadlock.
+
+Each key has a queue, first come first served. There are three exceptions, all as in PostgreSQL:
+
+- A holder that wants a stronger mode goes to the front, since the others wait for it anyway.
+- FOR KEY SHARE waits only for holders, so that a check of a foreign key does not wait for a queue.
+- If a cycle of waits exists only because of the order of a queue, that order changes.
+
+A deadlock is found when the wait that closes its cycle begins, and that request fails. PostgreSQL looks only after
+`deadlock_timeout`, to save the cost; here the search ends at once if nobody waits for the requester.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterator
+from itertools import islice
+from typing import Final
+
+from mynode.base.ids import NodeId
+from mynode.base.invariant import invariant
+from mynode.base.limits import BUSY_KEYS_TOLD
+from mynode.mvcc.keyspace import TABLE_BYTES
+from mynode.mvcc.locks import CONFLICTS, FOR_KEY_SHARE, NOWAIT, Locks, Modes, covers
+from mynode.transactions.lock_messages import Acquire, Busy, Deadlocked, Holder, Queued
+
+_REORDERINGS: Final = 32
+"""How often queues are reordered for one request before it counts as a deadlock."""
+
+
+class Owner:
+    """A session that holds locks or waits for one.
+
+    Attributes:
+        request: its unanswered request.
+        steps: the locks of that request that it does not hold yet. It waits for the first.
+    """
+
+    __slots__ = ("held", "holder", "node", "request", "steps")
+
+    def __init__(self, node: NodeId, holder: Holder) -> None:
+        self.node = node
+        self.holder = holder
+        self.held: Locks = {}
+        self.request: Acquire | None = None
+        self.steps: deque[tuple[bytes, Modes]] = deque()
+
+
+class LockTable:
+    """The locks of all sessions of the cluster.
+
+    Attributes:
+        granted: requests that have got all their locks; the caller takes them from here.
+        answers: the other answers, likewise.
+
+    Invariants (`check_invariants`): `_holders` has the locks of all owners, by key. An owner with a request is in the
+    queue of its first step, and in no other. Nobody waits who could be granted.
+    """
+
+    def __init__(self) -> None:
+        self._holders: dict[bytes, dict[Owner, Modes]] = {}
+        self._queues: dict[bytes, list[Owner]] = {}
+        self._changed: dict[bytes, None] = {}
+        """Keys whose queues must be looked at again."""
+        self.granted: list[tuple[Owner, Acquire]] = []
+        self.answers: list[tuple[Owner, Busy | Queued | Deadlocked]] = []
+
+    def __bool__(self) -> bool:
+        return bool(self._holders)
+
+    def acquire(self, owner: Owner, request: Acquire) -> None:
+        """Begin a request. It replaces an unanswered one."""
+        self._withdraw(owner)
+        owner.holder, owner.request, owner.steps = request.holder, request, deque(request.locks.items())
+        self._advance(owner, request)
+
+    def hold(self, owner: Owner, locks: Locks) -> None:
+        """Record locks that were granted elsewhere.
+
+        They can conflict with those of others: after a failover, a transaction whose entry is in the log may be
+        declared beside the next holder of its rows. Then both keep out everybody else, and validation decides.
+        """
+        for key, modes in locks.items():
+            self._take(owner, key, modes)
+
+    def release(self, owner: Owner, kept: Locks | None = None) -> None:
+        """End the owner's wait, and reduce its locks as `Release` says. Call `wake` afterwards."""
+        self._withdraw(owner)
+        held, holders = owner.held, self._holders
+        if kept is None:
+            kept, owner.held = dict.fromkeys(held, 0), {}  # The caller may still use the old dict.
+            held = dict(held)
+        for key, modes in kept.items():
+            if key not in held:
+                continue
+            if left := held[key] & modes:
+                held[key] = holders[key][owner] = left
+            else:
+                del held[key], holders[key][owner]
+                if not holders[key]:
+                    del holders[key]
+            if key in self._queues:
+                self._changed[key] = None
+
+    def wake(self) -> None:
+        """Grant whatever can be granted."""
+        while self._changed:
+            key, _ = self._changed.popitem()
+            ahead: list[Owner] = []
+            for owner in list(self._queues.get(key, ())):
+                if owner.request is None or owner.steps[0][0] != key:
+                    continue
+                if self._must_wait(owner, key, owner.steps[0][1], ahead):
+                    ahead.append(owner)
+                else:
+                    self._leave_queue(owner, key)
+                    self._take(owner, *owner.steps.popleft())
+                    self._advance(owner, owner.request)
+
+    def is_in_the_way(self, key: bytes, modes: Modes, owners: Collection[Owner], *, is_batch: bool) -> bool:
+        """Whether somebody else holds a lock that keeps these owners from committing with these modes."""
+        holders = self._holders.get(key)
+        if holders is None:
+            return False
+        conflicts, found = CONFLICTS[modes], False
+        for other, held in holders.items():
+            if other in owners:
+                if covers(held, modes):
+                    return False
+            elif held & conflicts and not (is_batch and other.holder.is_batched):
+                found = True
+        return found
+
+    def blockers(self, owner: Owner, *, with_queue: bool = True) -> Iterator[Owner]:
+        """The owners for which this one waits: conflicting holders, then conflicting waiters ahead of it."""
+        if owner.request is None:
+            return iter(())
+        key, modes = owner.steps[0]
+        queue = self._queues[key]
+        return self._conflicting(owner, key, modes, queue[: queue.index(owner)] if with_queue else ())
+
+    # --- granting -----------------------------------------------------------------------------------------------------
+
+    def _advance(self, owner: Owner, request: Acquire) -> None:
+        """Take the request's next locks, until one is not free."""
+        steps, holders, queues = owner.steps, self._holders, self._queues
+        while steps:
+            key, modes = steps[0]
+            if (key in holders or key in queues) and self._is_taken(owner, key, modes):
+                if modes & NOWAIT:
+                    self.answers.append((owner, Busy(request.number, self._busy_keys(owner, key, modes))))
+                    owner.request = None
+                else:
+                    self._enqueue(owner, key, request)
+                return
+            self._take(owner, *steps.popleft())
+        owner.request = None
+        self.granted.append((owner, request))
+
+    def _is_taken(self, owner: Owner, key: bytes, modes: Modes) -> bool:
+        if key in owner.held:
+            return not covers(owner.held[key], modes) and self._must_wait(owner, key, modes, ())
+        return self._must_wait(owner, key, modes, self._queues.get(key, ()))
+
+    def _must_wait(self, owner: Owner, key: bytes, modes: Modes, ahead: Collection[Owner]) -> bool:
+        return next(self._conflicting(owner, key, modes, ahead), None) is not None
+
+    def _conflicting(self, owner: Owner, key: bytes, modes: Modes, ahead: Collection[Owner]) -> Iterator[Owner]:
+        conflicts, is_batched = CONFLICTS[modes], owner.holder.is_batched
+        for other, held in self._holders.get(key, {}).items():
+            if held & conflicts and other is not owner and not (is_batched and other.holder.is_batched):
+                yield other
+        if modes & ~NOWAIT != FOR_KEY_SHARE:
+            for other in ahead:
+                if other.steps[0][1] & conflicts and not (is_batched and other.holder.is_batched):
+                    yield other
+
+    def _take(self, owner: Owner, key: bytes, modes: Modes) -> None:
+        held = owner.held[key] = owner.held.get(key, 0) | modes & ~NOWAIT
+        holders = self._holders.get(key)
+        if holders is None:
+            self._holders[key] = {owner: held}
+        else:
+            holders[owner] = held
+
+    def _busy_keys(self, owner: Owner, key: bytes, modes: Modes) -> list[bytes]:
+        """The key, and the other taken rows of its table, which SKIP LOCKED would otherwise try one by one."""
+        table, conflicts = key[:TABLE_BYTES], CONFLICTS[modes]
+        others = (
+            row
+            for other in self._holders.get(table, ())
+            if other is not owner
+            for row, held in other.held.items()
+            if held & conflicts and row.startswith(table)
+        )
+        asked = (row for row, wanted in owner.steps if wanted & NOWAIT and self._is_taken(owner, row, wanted))
+        return list({*asked, *islice(others, BUSY_KEYS_TOLD)})
+
+    # --- waiting ------------------------------------------------------------------------------------------------------
+
+    def _enqueue(self, owner: Owner, key: bytes, request: Acquire) -> None:
+        queue = self._queues.setdefault(key, [])
+        queue.insert(0 if key in owner.held else len(queue), owner)
+        cycle = self._deadlock(owner)
+        if cycle:
+            self._withdraw(owner)
+            self.answers.append((owner, Deadlocked(request.number, [each.holder.pid for each in cycle])))
+        else:
+            self.answers.append((owner, Queued(request.number)))
+
+    def _withdraw(self, owner: Owner) -> None:
+        if owner.request is not None:
+            key = owner.steps[0][0]
+            self._leave_queue(owner, key)
+            self._changed[key] = None
+            owner.request = None
+
+    def _leave_queue(self, owner: Owner, key: bytes) -> None:
+        queue = self._queues[key]
+        queue.remove(owner)
+        if not queue:
+            del self._queues[key]
+
+    def _deadlock(self, owner: Owner) -> list[Owner]:
+        """A cycle of waits through the owner that no other order of the queues avoids; empty if there is none."""
+        if self._queues.keys().isdisjoint(owner.held):
+            return []
+        cycle = self._cycle(owner, with_queue=False)
+        if cycle:
+            return cycle
+        for _ in range(_REORDERINGS):
+            cycle = self._cycle(owner, with_queue=True)
+            if not cycle:
+                break
+            for waiter, awaited in zip(cycle, [*cycle[1:], owner], strict=True):
+                if awaited not in self.blockers(waiter, with_queue=False):
+                    key = waiter.steps[0][0]
+                    queue = self._queues[key]
+                    queue.remove(waiter)
+                    queue.insert(queue.index(awaited), waiter)
+                    self._changed[key] = None
+                    break
+        return cycle
+
+    def _cycle(self, start: Owner, *, with_queue: bool) -> list[Owner]:
+        """A path in the waits-for graph from `start` back to it, by depth-first search."""
+        path, seen = [(start, self.blockers(start, with_queue=with_queue))], {start}
+        while path:
+            awaited = next(path[-1][1], None)
+            if awaited is start:
+                return [owner for owner, _ in path]
+            if awaited is None:
+                path.pop()
+            elif awaited not in seen:
+                seen.add(awaited)
+                path.append((awaited, self.blockers(awaited, with_queue=with_queue)))
+        return []
+
+    def check_invariants(self, owners: Collection[Owner]) -> None:
+        """Check the invariants of the class, after `wake`."""
+        by_key: dict[bytes, dict[Owner, Modes]] = {}
+        for owner in owners:
+            for key, modes in owner.held.items():
+                by_key.setdefault(key, {})[owner] = modes
+        invariant(by_key == self._holders, "`_holders` has the locks of all owners")
+        waiting = [(key, owner) for key, queue in self._queues.items() for owner in queue]
+        wanted = {(owner.steps[0][0], owner) for owner in owners if owner.request is not None}
+        invariant(len(waiting) == len(wanted) and set(waiting) == wanted, "a request waits in one queue")
+        invariant(all(any(self.blockers(owner)) for _, owner in waiting), "nobody waits who could be granted")
+        invariant(not any(self._cycle(owner, with_queue=False) for _, owner in waiting), "there is no deadlock")
