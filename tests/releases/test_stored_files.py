@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tarfile
 from contextlib import closing
 from pathlib import Path
@@ -9,6 +10,7 @@ from pathlib import Path
 import pytest
 import trio
 
+import mynode
 from mynode.base.disk_real import RealDisk
 from mynode.base.errors import DiskError
 from mynode.cluster.restore import restore
@@ -18,6 +20,7 @@ from mynode.inspect.repair import run_repair
 from mynode.machine.machine import Machine
 from mynode.mvcc import keyspace
 from mynode.node.files import NodeFiles
+from mynode.upgrade.utc_times import with_utc_times
 from tests.support.launched import launched
 from tests.support.release_scripts import answers
 
@@ -121,3 +124,30 @@ def test_an_interrupted_conversion_continues(tmp_path: Path, monkeypatch: pytest
             with pytest.raises(DiskError, match="the power is gone"):
                 contents(directory)
     assert contents(directory) == expected
+
+
+def test_old_definitions_do_not_depend_on_the_session(tmp_path: Path) -> None:
+    """The oldest release had only UTC and one schema."""
+    with closing(mynode.connect(f"file:{unpacked('306218a', 'embedded-killed', tmp_path)}", autocommit=True)) as old:
+        cursor = old.cursor()
+        for statement in (
+            *("CREATE SCHEMA other", "CREATE TABLE other.book (author INTEGER)"),
+            *("SET search_path = other, public", "SET timezone = 'Asia/Tokyo'"),
+            "INSERT INTO defaults (id) VALUES (2)",
+            "SELECT count(DISTINCT noon), (SELECT count(*) FROM totals) FROM defaults",
+        ):
+            cursor.execute(statement)
+        assert cursor.fetchall() == [(1, 2)]
+
+
+def test_old_times_get_their_offset_once() -> None:
+    old = "at > '2026-01-01' AND t = '2026-01-01' "
+    old += "AND TIMESTAMPTZ '2026-01-01 08:00' < '2027-01-01'::TIMESTAMP WITH TIME ZONE"
+    new = with_utc_times(old, zoned_columns={"at"})
+    assert re.findall("'(.*?)'", new) == [
+        "2026-01-01 00:00+00",
+        "2026-01-01",
+        "2026-01-01 08:00+00",
+        "2027-01-01 00:00+00",
+    ]
+    assert with_utc_times(new, zoned_columns={"at"}) == new

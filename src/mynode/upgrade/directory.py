@@ -1,9 +1,10 @@
 """Converts a data directory whose raft log has format 2, once, before the node opens it.
 
-| what               | in format 2                        | afterwards                               |
-|--------------------|------------------------------------|------------------------------------------|
-| the time of a write | the last field of its command     | a field of its log entry                 |
-| stored SQL text    | every integer and float has 64 bits | says so explicitly (`wide_numbers`)     |
+| what                | in format 2                         | afterwards                          |
+|---------------------|-------------------------------------|-------------------------------------|
+| the time of a write | the last field of its command       | a field of its log entry            |
+| numbers in SQL text | every integer and float has 64 bits | the text says so (`wide_numbers`)   |
+| times in SQL text   | are in UTC                          | the text says so (`utc_times`)      |
 
 A catalog record is converted in the same way wherever it is found, in the tree or in an entry, and keeps its version.
 So nodes end up with the same tables and definitions, however far their checkpoints had come.
@@ -29,6 +30,7 @@ from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME, META_PAGES
 from mynode.storage.raft_log.conversion import convert_segments
 from mynode.storage.raft_log.recovery import recover
+from mynode.upgrade.utc_times import with_utc_times
 from mynode.upgrade.wide_numbers import with_wide_numbers
 
 _RELATIONS: Final = keyspace.CATALOG + b"t"
@@ -84,12 +86,16 @@ def _converted_relation(record: bytes) -> bytes:
     """The record of a table or view, with SQL text that means today what it meant when it was written."""
     fields: dict[str, Any] = msgpack.unpackb(record)
     if "query" in fields:
-        fields["query"] = with_wide_numbers(fields["query"], [type_ for _, type_ in fields["columns"]])
+        query = with_wide_numbers(fields["query"], [type_ for _, type_ in fields["columns"]])
+        fields["query"] = with_utc_times(query, is_query=True)
     else:
+        zoned = {column["name"] for column in fields["columns"] if column["type"].endswith("WITH TIME ZONE")}
         for column in fields["columns"]:
             if "default" in column:
-                column["default"] = with_wide_numbers(column["default"])
+                column["default"] = with_utc_times(
+                    with_wide_numbers(column["default"]), is_zoned=column["name"] in zoned
+                )
         for check in fields.get("checks", ()):
-            check["condition"] = with_wide_numbers(check["condition"])
+            check["condition"] = with_utc_times(with_wide_numbers(check["condition"]), zoned_columns=zoned)
     converted: bytes = msgpack.packb(fields)
     return converted

@@ -14,13 +14,12 @@ result again changes nothing. Text whose width cannot matter, such as the 0 of `
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression, parse_stored_query
-from mynode.sql.syntax.tokens import tokenize
+from mynode.upgrade.text_edits import Edits, with_parents
 from mynode.values.types import MAX_INTEGER
 
 _TO_BIGINT: Final = "::bigint"
@@ -51,10 +50,10 @@ _SHIFTS: Final = frozenset(("<<", ">>"))
 def with_wide_numbers(text: str, view_types: Sequence[str] | None = None) -> str:
     """The text of an expression, or of a view's query if `view_types` has the stored types of the view's columns."""
     tree = parse_stored_expression(text) if view_types is None else parse_stored_query(text)
-    edits = _Edits(text)
+    edits = Edits(text)
     column_types = _types_of_items(tree, view_types or ())
     is_distinct = any(isinstance(node, ast.Select) and (node.distinct or node.distinct_on) for node in ast.walk(tree))
-    for parent, node in _with_parents(tree):
+    for parent, node in with_parents(tree):
         match node:
             case ast.TypeName(name) if name.lower() in _WIDE_TYPES:
                 edits.replace(node.position, _WIDE_TYPES[name.lower()])
@@ -74,7 +73,7 @@ def with_wide_numbers(text: str, view_types: Sequence[str] | None = None) -> str
 
 
 def _keep_type_of_sum(
-    edits: _Edits, call: ast.FunctionCall, parent: object, column_types: dict[int, str], *, is_distinct: bool
+    edits: Edits, call: ast.FunctionCall, parent: object, column_types: dict[int, str], *, is_distinct: bool
 ) -> None:
     """The sum of integers was an integer. Where possible, this is said in SQL that PostgreSQL understands too.
 
@@ -120,63 +119,3 @@ def _compares(node: object) -> bool:
 
 def _is_cast_to_bigint(node: object) -> bool:
     return isinstance(node, ast.Cast) and _WIDE_TYPES.get(node.type.name.lower(), node.type.name.lower()) == "bigint"
-
-
-def _with_parents(tree: object) -> Iterator[tuple[object, object]]:
-    """Each node of a syntax tree, after the node that contains it; None for the root."""
-    waiting: list[tuple[object, object]] = [(None, tree)]
-    while waiting:
-        parent, node = waiting.pop()
-        yield parent, node
-        waiting += [(parent if isinstance(node, tuple) else node, part) for part in ast.parts(node)]
-
-
-class _Edits:
-    """Changes to the tokens of a text. Everything between the tokens, such as comments, is kept."""
-
-    def __init__(self, text: str) -> None:
-        self._text = text
-        self._tokens = list(tokenize(text))
-        self._replaced: dict[int, str] = {}
-        self._appended: dict[int, str] = {}
-
-    def replace(self, position: int, word: str, *, with_parentheses: bool = False) -> None:
-        first = self._token_at(position)
-        last = self._closing(first + 1) if with_parentheses else first
-        self._replaced |= dict.fromkeys(range(first, last + 1), "") | {first: word}
-
-    def append_to_number(self, position: int, suffix: str) -> None:
-        at = self._token_at(position)
-        while self._tokens[at].symbol in ("-", "+", "("):
-            at += 1
-        if self._tokens[at].text[:1].isdigit():  # The parser also adds literals of its own.
-            self._appended[at] = suffix
-
-    def append_to_call(self, position: int, suffix: str) -> None:
-        last = self._closing(self._token_at(position))
-        if self._tokens[last + 1].text.lower() == "filter" and self._tokens[last + 2].symbol == "(":
-            last = self._closing(last + 1)
-        self._appended[last] = suffix
-
-    def result(self) -> str:
-        text = self._text
-        for at in sorted(self._replaced.keys() | self._appended.keys(), reverse=True):
-            token = self._tokens[at]
-            new = self._replaced.get(at, token.text) + self._appended.get(at, "")
-            text = text[: token.position - 1] + new + text[token.position - 1 + len(token.text) :]
-        return text
-
-    def _token_at(self, position: int) -> int:
-        """The token at this position, or the last part of a qualified name that begins there."""
-        at = bisect_left(self._tokens, position, key=lambda token: token.position)
-        return at + 2 if self._tokens[at + 1].symbol == "." else at
-
-    def _closing(self, at: int) -> int:
-        """The parenthesis that closes the first one from token `at` on."""
-        depth = 0
-        while True:
-            symbol = self._tokens[at].symbol
-            depth += (symbol == "(") - (symbol == ")")
-            if symbol == ")" and depth == 0:
-                return at
-            at += 1
