@@ -67,12 +67,14 @@ from mynode.relation.names import (
 )
 from mynode.relation.roles import (
     ALWAYS,
+    DefaultGrants,
     Role,
     Roles,
     decode_role,
     encode_role,
     identity,
     letters,
+    old_defaults,
     with_grant,
 )
 from mynode.relation.routines import Routine, decode_routine, encode_routine
@@ -569,12 +571,24 @@ def with_owner(transaction: Transaction, new: Owned) -> Owned:
     kind, schema = ("n", None) if isinstance(new, Schema) else ("r", new.schema)
     kind = "S" if isinstance(new, Sequence) else "f" if isinstance(new, Routine) else kind
     grants = new.grants
-    for default in owner.defaults:
-        if default.kind == kind and default.schema in (None, schema):
+    for default in _default_grants(transaction, schema):
+        if (default.creator, default.kind) == (owner.id, kind):
             for grant in default.grants:
                 for letter, may_pass_on in letters(grant.privileges):
                     grants = with_grant(grants, grant.role, letter, may_pass_on=may_pass_on)
     return replace(new, owner=owner.id, grants=grants)
+
+
+def _default_grants(transaction: Transaction, schema: str | None) -> Iterator[DefaultGrants]:
+    """The default privileges of all creators in the transaction's database and, if it is given, in this schema."""
+    known = roles(transaction)
+    yield from _database(transaction, transaction.database, "").default_grants
+    yield from old_defaults(known, None)
+    if schema is not None:
+        record = transaction.read_again(schema_record_key(schema, transaction.database))
+        around = None if record is None else decode_schema(record)
+        yield from () if around is None else around.default_grants
+        yield from old_defaults(known, schema)
 
 
 def put_role(transaction: Transaction, role: Role) -> None:

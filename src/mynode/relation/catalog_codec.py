@@ -28,7 +28,7 @@
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
 default there are no grants, but everybody may use `public` and connect to databases. Everything except uses and key
 columns can have a comment. Primary keys and indexes can also have a constraint_comment. Tables and views can
-have triggers (`routines`).
+have triggers (`routines`). Schemas and databases can have default_grants (creator, kind, grants).
 
 The options of a view are a comment before its query, because older nodes keep only the fields that they know.
 """
@@ -46,7 +46,7 @@ from mynode.base.invariant import invariant, unreachable
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.relation.names import PUBLIC, RelationKey, name_of, relation_key, schema_of
 from mynode.relation.records import decode_record, encode_record
-from mynode.relation.roles import SUPERUSER_ID, Grant
+from mynode.relation.roles import SUPERUSER_ID, DefaultGrants, Grant
 from mynode.relation.routines import decode_triggers, encode_triggers
 from mynode.relation.schema import (
     FIRST_SCHEMA,
@@ -267,12 +267,19 @@ def _usual_grants(schema: str) -> tuple[Grant, ...]:
 def _access(of: Table | View | Sequence | Schema | Database, usual: tuple[Grant, ...] = ()) -> _Fields:
     """The fields `owner` and `grants`, unless they have their defaults. `usual` holds the default grants."""
     owner = {} if of.owner == SUPERUSER_ID else {"owner": of.owner}
-    return owner | ({} if of.grants == usual else {"grants": [tuple(grant) for grant in of.grants]})
+    defaults = {"default_grants": of.default_grants} if isinstance(of, Schema | Database) and of.default_grants else {}
+    return owner | defaults | ({} if of.grants == usual else {"grants": [tuple(grant) for grant in of.grants]})
 
 
 def _decode_access(fields: _Fields, usual: tuple[Grant, ...] = ()) -> _Fields:
     grants = tuple(Grant(*each) for each in fields["grants"]) if "grants" in fields else usual
-    return {"owner": fields.get("owner", SUPERUSER_ID), "grants": grants}
+    found = {"owner": fields.get("owner", SUPERUSER_ID), "grants": grants}
+    if "default_grants" in fields:
+        found["default_grants"] = tuple(
+            DefaultGrants(creator, kind, tuple(Grant(*each) for each in given))
+            for creator, kind, given in fields["default_grants"]
+        )
+    return found
 
 
 def _encode_column(column: Column, table: RelationKey) -> _Fields:

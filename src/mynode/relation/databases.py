@@ -12,6 +12,7 @@ database they belong to. A transaction resolves names in its `Transaction.databa
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import count
 from typing import Final
 
@@ -29,10 +30,15 @@ from mynode.relation.catalog import (
     drop_relation,
     drop_sequence,
     mark_changed,
+    put_object,
+    put_role,
     relation_keys,
+    roles,
 )
 from mynode.relation.defaults import drop_defaults, mark_if_new
 from mynode.relation.keys import database_key, schemas_range
+from mynode.relation.roles import old_defaults
+from mynode.relation.schema import Database, Schema
 
 ALSO_FIRST: Final = frozenset(("postgres", "template0", "template1"))
 
@@ -53,6 +59,7 @@ def find_database(transaction: Transaction, name: str) -> DatabaseId:
 
 def create_database(transaction: Transaction, name: str) -> DatabaseId:
     """Create a database and return its id. Raises `DuplicateDatabaseError`."""
+    move_old_defaults(transaction)
     known = databases(transaction)
     if name in known or name in ALSO_FIRST:
         raise DuplicateDatabaseError(f'database "{name}" already exists')
@@ -60,6 +67,31 @@ def create_database(transaction: Transaction, name: str) -> DatabaseId:
     mark_if_new(transaction)
     transaction.put(database_key(name), msgpack.packb(free))
     return free
+
+
+def move_old_defaults(transaction: Transaction) -> None:
+    """Give each database and schema its own copy of the default privileges that an older release has stored.
+
+    Those records do not say for which database they were meant, and have applied to all. So they go on applying to all
+    that exist. Call this before a change that must not reach the others, or before a name can be used again.
+    """
+    known, here = roles(transaction), transaction.database
+    if not any(role.defaults for role in known.values()):
+        return
+    for role in known.values():
+        if role.defaults:
+            put_role(transaction, replace(role, defaults=()))
+    try:
+        for number in databases(transaction).values():
+            transaction.database = number
+            mark_changed(transaction)
+            catalog = Catalog.load(transaction)
+            places: list[Schema | Database] = [catalog.here, *catalog.schemas.values()]
+            for place in places:
+                if old := old_defaults(known, place.name if isinstance(place, Schema) else None):
+                    put_object(transaction, replace(place, default_grants=(*place.default_grants, *old)))
+    finally:
+        transaction.database = here
 
 
 def drop_database(transaction: Transaction, name: str) -> None:

@@ -15,7 +15,7 @@ letter:
 
 A star after a letter means that the role may give this privilege to others.
 
-The superuser `mynode` always exists. It has a record only if it has a password or default privileges.
+The superuser `mynode` always exists. It has no record until it is changed.
 """
 
 from __future__ import annotations
@@ -77,9 +77,20 @@ class Membership(NamedTuple):
 
 
 class DefaultGrants(NamedTuple):
-    """Privileges on objects that a role will create: `kind` is `r` for tables and views, `n` for schemas.
+    """Privileges on the objects that a role will create in a schema or a database; see ALTER DEFAULT PRIVILEGES.
 
-    `schema` is None if they hold in all schemas.
+    `kind` is as in `pg_default_acl`: `r` for tables and views, `S` for sequences, `n` for schemas.
+    """
+
+    creator: int
+    kind: str
+    grants: tuple[Grant, ...]
+
+
+class OldDefaultGrants(NamedTuple):
+    """`DefaultGrants` as older releases stored them: with the creator, for every database, and by the schema's name.
+
+    `schema` is None if they hold in all schemas. `databases.move_old_defaults` converts them.
     """
 
     kind: str
@@ -95,7 +106,7 @@ class Role:
         password: a verifier; see `base.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
-        defaults: set by ALTER DEFAULT PRIVILEGES.
+        defaults: set by ALTER DEFAULT PRIVILEGES in an older release.
     """
 
     id: int
@@ -108,7 +119,7 @@ class Role:
     creates_databases: bool = False
     valid_until: str | None = None
     member_of: tuple[Membership, ...] = ()
-    defaults: tuple[DefaultGrants, ...] = ()
+    defaults: tuple[OldDefaultGrants, ...] = ()
 
 
 ALWAYS: Final = (
@@ -137,7 +148,7 @@ def decode_role(record: bytes) -> Role:
     found.pop("connection_limit", None)  # Older versions stored it, but never enforced it.
     found["member_of"] = tuple(Membership(*each) for each in found.get("member_of", ()))
     found["defaults"] = tuple(
-        DefaultGrants(kind, schema, tuple(Grant(*grant) for grant in grants))
+        OldDefaultGrants(kind, schema, tuple(Grant(*grant) for grant in grants))
         for kind, schema, grants in found.get("defaults", ())
     )
     return Role(**found)
@@ -201,6 +212,16 @@ def role_with(roles: Roles, role_id: int) -> Role | None:
 def id_of(roles: Roles, name: str) -> int:
     """The id of the role with this name; an unused id if there is no such role."""
     return roles[name].id if name in roles else EVERYBODY
+
+
+def old_defaults(roles: Roles, schema: str | None) -> tuple[DefaultGrants, ...]:
+    """The default privileges from an older release for a schema, or for a whole database if `schema` is None."""
+    return tuple(
+        DefaultGrants(role.id, old.kind, old.grants)
+        for role in roles.values()
+        for old in role.defaults
+        if old.schema == schema
+    )
 
 
 def reached(roles: Roles, role: Role, *, by_set_role: bool = False) -> frozenset[int]:

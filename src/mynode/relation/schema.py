@@ -14,7 +14,7 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
-from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, Grant
+from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
 from mynode.relation.routines import Trigger
 from mynode.values.types import SqlType, Value
 
@@ -402,6 +402,7 @@ class Schema(Frozen):
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = ()
     types: tuple[UserType, ...] = ()
+    default_grants: tuple[DefaultGrants, ...] = ()
 
 
 class Database(Frozen):
@@ -411,6 +412,7 @@ class Database(Frozen):
     name: str = "mynode"
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = (Grant(EVERYBODY, "Tc"),)
+    default_grants: tuple[DefaultGrants, ...] = ()
 
 
 NO_ID = 0

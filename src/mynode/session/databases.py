@@ -10,7 +10,7 @@ from mynode.relation.roles import OWNERSHIP, SUPERUSER_ID
 from mynode.relation.schema import Database
 from mynode.session.api import Completion, Notice
 from mynode.session.steps import WriteResult
-from mynode.sql.binding.privileges import current_role, denied, has_privilege
+from mynode.sql.binding.privileges import current_role, denied, has_privilege, is_member, role_named
 from mynode.sql.syntax import ast
 
 
@@ -22,10 +22,14 @@ def change_databases(transaction: Transaction, change: ast.DatabaseControl, cata
             raise InsufficientPrivilegeError(
                 "permission denied to create database", hint="This needs the CREATEDB attribute."
             )
+        owner = role if change.owner is None else role_named(catalog, change.owner)
+        if not is_member(catalog, role, owner, by_set_role=True):
+            raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
         number = create_database(transaction, change.name)
-        if role.id != SUPERUSER_ID:
-            put_database(transaction, Database(number, change.name, owner=role.id))
-        return WriteResult(Completion("CREATE DATABASE", -1))
+        if owner.id != SUPERUSER_ID:
+            put_database(transaction, Database(number, change.name, owner=owner.id))
+        unused = Notice(f'the locale "{change.collation}" has no effect: texts sort by code points', "01000", "WARNING")
+        return WriteResult(Completion("CREATE DATABASE", -1, notices=() if change.collation is None else (unused,)))
     notices: tuple[Notice, ...] = ()
     try:
         find_database(transaction, change.name)

@@ -39,6 +39,15 @@ def test_logfmt_is_one_line_an_event(pipe: tuple[int, int]) -> None:
     assert line.endswith('level=info event="became leader" term=7')
 
 
+@pytest.mark.parametrize("log_format", ["logfmt", "console"])
+def test_control_characters_are_escaped(pipe: tuple[int, int], log_format) -> None:
+    configure_logging("info", log_format, descriptor=pipe[1])
+    structlog.get_logger().info("login\x1b failed", user="é\x1b[31m\r\n\x9b\u2028")
+    line = os.read(pipe[0], 10_000).decode().removesuffix("\n")
+    assert line.isprintable()
+    assert "é" in line
+
+
 def test_json_carries_exceptions_in_the_same_line(pipe: tuple[int, int]) -> None:
     configure_logging("warning", "json", descriptor=pipe[1])
     try:

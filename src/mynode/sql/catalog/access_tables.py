@@ -17,9 +17,11 @@ from mynode.relation.roles import (
     OF_SEQUENCES,
     OF_TABLES,
     PRIVILEGES,
+    DefaultGrants,
     Grant,
     Role,
     letters,
+    old_defaults,
 )
 from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
@@ -114,11 +116,13 @@ def _roles_first(objects: CatalogObjects) -> int:
 
 
 def _defaults(objects: CatalogObjects) -> Iterator[Row]:
-    for role in _roles(objects):
-        for number, default in enumerate(role.defaults):
-            schema = 0 if default.schema is None else objects.schemas.get(default.schema, 0)
-            texts = _access_texts(default.grants, role.id, objects)
-            yield FIRST_ID + role.id * 1_000 + number, role.id, schema, default.kind, texts
+    catalog = objects.catalog
+    places: list[tuple[int, str | None, tuple[DefaultGrants, ...]]] = [(0, None, catalog.here.default_grants)]
+    places += [(objects.schemas.get(name, 0), name, each.default_grants) for name, each in catalog.schemas.items()]
+    found = [(oid, each) for oid, name, own in places for each in (*own, *old_defaults(catalog.roles, name))]
+    for number, (schema, default) in enumerate(found):
+        texts = _access_texts(default.grants, default.creator, objects)
+        yield FIRST_ID + default.creator * 1_000 + number, default.creator, schema, default.kind, texts
 
 
 def _table_privileges(objects: CatalogObjects) -> Iterator[Row]:

@@ -15,7 +15,8 @@ from mynode.base.sql_errors import (
     InvalidSchemaNameError,
     UndefinedTableError,
 )
-from mynode.relation.catalog import mark_access_changed, put_object, put_role
+from mynode.relation.catalog import mark_access_changed, put_object
+from mynode.relation.databases import move_old_defaults
 from mynode.relation.roles import (
     CREATE,
     EVERYBODY,
@@ -32,10 +33,11 @@ from mynode.relation.roles import (
     with_grant,
     without_grant,
 )
-from mynode.relation.schema import Schema, Sequence, Table, View
+from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.late import routines
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.privileges import (
+    Needs,
     Object,
     access_of,
     current_role,
@@ -48,7 +50,8 @@ from mynode.sql.binding.privileges import (
 )
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.execution.role_changes import change_role
-from mynode.sql.plan.result import Completion
+from mynode.sql.plan.result import Completion, Notice
+from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
 
 _LETTERS: Final = {name.lower(): letter for letter, name in PRIVILEGES.items()} | {"temp": "T"}
@@ -70,9 +73,15 @@ def change_access(statement: ast.AccessChange) -> Execute:
     def run(context: ExecutionContext) -> Completion:
         if isinstance(statement, ast.RoleChange):
             return change_role(context, statement)
+        if isinstance(statement, ast.DefaultPrivileges | ast.ChangeOwned):
+            move_old_defaults(context.transaction)
         return _AccessChange(context).run(statement)
 
     return without_rows(run)
+
+
+def _without(grants: tuple[Grant, ...], roles: set[int]) -> tuple[Grant, ...]:
+    return tuple(grant for grant in grants if grant.role not in roles)
 
 
 class _AccessChange:
@@ -92,6 +101,13 @@ class _AccessChange:
             case ast.DefaultPrivileges():
                 self._set_defaults(statement)
                 return Completion("ALTER DEFAULT PRIVILEGES", -1)
+            case ast.ChangeOwner("TYPE" | "DOMAIN" as kind, name, owner):
+                self._give_type(name, role_named(self._catalog, owner), only_domain=kind == "DOMAIN")
+                return Completion(f"ALTER {kind}", -1)
+            case ast.ChangeOwner(kind, name, if_exists=True) if not self._names.has(name) and not self._names.sequence(
+                name
+            ):
+                return Completion(f"ALTER {kind}", -1, notices=(Notice(f'relation "{name}" does not exist, skipping'),))
             case ast.ChangeOwner(kind, name, owner):
                 for on in self._objects(ast.GrantedObjects(kind, (name,))):
                     self._give(on, role_named(self._catalog, owner))
@@ -154,13 +170,18 @@ class _AccessChange:
         change, kind = self._change(grant), _FUTURE.get(grant.objects.kind)
         if kind is None:
             raise FeatureNotSupportedError("databases have no default privileges", position=statement.position)
-        schemas: list[str | None] = [self._schema(name.name, name.position).name for name in grant.objects.schemas]
-        for creator in [self._member(name) for name in statement.creators] or [self._me]:
-            defaults = {(each.kind, each.schema): each.grants for each in creator.defaults}
-            for schema in schemas or [None]:
-                defaults[kind, schema] = change(defaults.get((kind, schema), ()))
+        places: list[Schema | Database] = [self._schema(name.name, name.position) for name in grant.objects.schemas]
+        if places and kind == "n":
+            raise InvalidGrantError("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+        creators = [self._member(name) for name in statement.creators] or [self._me]
+        for place in places or [self._catalog.here]:
+            defaults: dict[tuple[int, str], tuple[Grant, ...]] = {}
+            for each in place.default_grants:
+                defaults[each.creator, each.kind] = (*defaults.get((each.creator, each.kind), ()), *each.grants)
+            for creator in creators:
+                defaults[creator.id, kind] = change(defaults.get((creator.id, kind), ()))
             kept = tuple(DefaultGrants(*target, grants) for target, grants in defaults.items() if grants)
-            put_role(self._transaction, replace(creator, defaults=kept))
+            self._put(replace(place, default_grants=kept))
 
     # --- owners -------------------------------------------------------------------------------------------------------
 
@@ -168,12 +189,23 @@ class _AccessChange:
         """OWNER TO. The new owner must be able to create such an object, as in PostgreSQL."""
         if not self._may(on, OWNERSHIP):
             raise denied(on, OWNERSHIP)
+        where = self._catalog.schemas[on.schema] if isinstance(on, Table | View | Sequence) else self._catalog.here
+        self._check_new_owner(owner, where)
+        self._put(replace(on, owner=owner.id))
+
+    def _give_type(self, name: ast.TableName, owner: Role, *, only_domain: bool) -> None:
+        use_types(self._catalog)
+        schema, type_ = find_type(name, self._names, only_domain=only_domain)
+        Needs(tuple(self._names.needs.values())).check(self._catalog)
+        self._check_new_owner(owner, schema)
+        types = tuple(replace(each, owner=owner.id) if each is type_ else each for each in schema.types)
+        self._put(replace(schema, types=types))
+
+    def _check_new_owner(self, owner: Role, where: Schema | Database) -> None:
         if not is_member(self._catalog, self._me, owner, by_set_role=True):
             raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-        where = self._catalog.schemas[on.schema] if isinstance(on, Table | View | Sequence) else self._catalog.here
         if not (self._me.is_superuser or has_privilege(self._catalog, owner, where, CREATE)):
             raise denied(where, CREATE)
-        self._put(replace(on, owner=owner.id))
 
     def _reassign(self, old: set[int], new: int) -> None:
         for on in list(objects_in(self._catalog)):
@@ -208,9 +240,13 @@ class _AccessChange:
             )
         for on in objects:
             pause_if_due()
-            kept = tuple(grant for grant in on.grants if grant.role not in ids)
-            if kept != on.grants:
-                self._put(replace(on, grants=kept))
+            changed = replace(on, grants=_without(on.grants, ids))
+            if isinstance(changed, Schema | Database):
+                defaults = [each._replace(grants=_without(each.grants, ids)) for each in changed.default_grants]
+                kept = tuple(each for each in defaults if each.grants and each.creator not in ids)
+                changed = replace(changed, default_grants=kept)
+            if changed != on:
+                self._put(changed)
 
     # --- objects ------------------------------------------------------------------------------------------------------
 

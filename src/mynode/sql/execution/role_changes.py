@@ -27,6 +27,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_id, put_role
 from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
 from mynode.relation.roles import ALWAYS, EVERYBODY, OWNERSHIP, SUPERUSER_ID, Membership, Role, identity, reached
+from mynode.relation.schema import Database, Schema
 from mynode.sql.binding.privileges import (
     KINDS,
     current_role,
@@ -276,5 +277,8 @@ def _uses(catalog: Catalog, role: Role) -> Iterator[str]:
             yield f"owner of {name}"
         if any(grant.role == role.id for grant in on.grants):
             yield f"privileges for {name}"
+        for default in on.default_grants if isinstance(on, Schema | Database) else ():
+            if role.id in (default.creator, *(grant.role for grant in default.grants)):
+                yield f"default privileges in {name}"
     for schema in catalog.schemas.values():
         yield from (f"owner of type {type_.name}" for type_ in schema.types if type_.owner == role.id)

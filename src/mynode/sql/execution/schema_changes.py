@@ -32,6 +32,7 @@ from mynode.relation.catalog import (
 from mynode.relation.catalog import create_sequence as create_sequence_in_catalog
 from mynode.relation.catalog import create_table as create_in_catalog
 from mynode.relation.catalog import drop_table as drop_from_catalog
+from mynode.relation.databases import move_old_defaults
 from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.keys import row_prefix
@@ -268,8 +269,10 @@ def rename_schema(node: plan.RenameSchema) -> Execute:
     """ALTER SCHEMA ... RENAME TO."""
 
     def run(context: ExecutionContext) -> Completion:
-        drop_schema(context.transaction, node.schema.name)
-        put_schema(context.transaction, replace(node.schema, name=node.new_name))
+        move_old_defaults(context.transaction)
+        schema = context.catalog().schemas[node.schema.name]
+        drop_schema(context.transaction, schema.name)
+        put_schema(context.transaction, replace(schema, name=node.new_name))
         _move(context.transaction, node.contents)
         return Completion("ALTER SCHEMA", -1)
 
@@ -282,6 +285,7 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
     def run(context: ExecutionContext) -> Completion:
         read_catalog(context.transaction)
         _drop(context.transaction, node.contents)
+        move_old_defaults(context.transaction)
         for name in node.names:
             drop_schema(context.transaction, name)
         return Completion("DROP SCHEMA", -1)

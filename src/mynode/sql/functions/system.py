@@ -37,7 +37,7 @@ class SessionSettings(Protocol):
     def get(self, name: str) -> str:
         """The value of a setting. Raises `UndefinedSettingError`."""
 
-    def set(self, name: str, text: str | None, *, local: bool, catalog: Catalog) -> str:
+    def set(self, name: str, text: str | None, *, local: bool, catalog: Catalog | None) -> str:
         """Set a setting, `local` for the rest of the transaction. Returns the new value. Raises the errors of SET."""
 
     def text_of(self, name: str, values: tuple[str, ...] | None) -> str | None:
@@ -141,7 +141,9 @@ def _set_config(context: _Context, name: str | None, text: str | None, is_local:
     """A NULL value means RESET."""
     if name is None:
         raise NullValueNotAllowedError("SET requires parameter name")
-    return settings_of(context).set(_known_length(name), text, local=bool(is_local), catalog=context.catalog())
+    name = _known_length(name)
+    catalog = context.catalog() if name in ("role", "session_authorization") else None
+    return settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
 
 
 def _reload(context: _Context) -> bool:

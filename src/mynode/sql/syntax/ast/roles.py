@@ -121,12 +121,13 @@ class DefaultPrivileges(Located):
 
 
 class ChangeOwner(Located):
-    """`ALTER kind name OWNER TO role`."""
+    """`ALTER kind [IF EXISTS] name OWNER TO role`."""
 
     kind: str
     name: TableName
     owner: Identifier
     position: int
+    if_exists: bool = False
 
 
 class ChangeOwned(Located):

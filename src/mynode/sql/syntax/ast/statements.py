@@ -8,7 +8,7 @@ from mynode.sql.syntax.ast.changes import Delete, Insert, Merge, Update, WithCha
 from mynode.sql.syntax.ast.copying import Copy
 from mynode.sql.syntax.ast.cursors import CloseCursor, DeclareCursor, Fetch
 from mynode.sql.syntax.ast.explain import ExplainOptions
-from mynode.sql.syntax.ast.expressions import Expression, TableName, TypeName
+from mynode.sql.syntax.ast.expressions import Expression, Identifier, TableName, TypeName
 from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import Query
 from mynode.sql.syntax.ast.roles import AccessChange
@@ -221,10 +221,16 @@ class Notify(Located):
 
 
 class CreateDatabase(Located):
-    """`CREATE DATABASE name`. The parser rejects options that would have an effect."""
+    """`CREATE DATABASE name [options]`. The parser rejects the options that are not supported.
+
+    Attributes:
+        collation: a locale that the options name for sorting, unless it sorts by code points.
+    """
 
     name: str
     position: int
+    owner: Identifier | None = None
+    collation: str | None = None
 
 
 class DropDatabase(Located):

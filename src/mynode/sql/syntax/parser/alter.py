@@ -84,7 +84,7 @@ def parse_alter(
     elif cursor.token.value in ("enable", "disable") and cursor.following.value in ("trigger", "always", "replica"):
         raise AboutRoutines
     elif at_owner(cursor):
-        return parse_owner(cursor, "TABLE", table, position)
+        return parse_owner(cursor, "TABLE", table, position, if_exists=if_exists)
     elif cursor.symbol == "SET" and cursor.following.value == "schema":
         alterations.append(_parse_set_schema(cursor))
     else:
@@ -109,7 +109,7 @@ def _parse_alter_other(
         raise cursor.unsupported(*REFUSED["PARTITION"])
     if not at_owner(cursor):
         raise cursor.unsupported(f"this form of ALTER {kind} is")
-    return parse_owner(cursor, kind, name, position)
+    return parse_owner(cursor, kind, name, position, if_exists=if_exists)
 
 
 def _parse_relation_action(

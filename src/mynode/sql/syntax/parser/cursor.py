@@ -142,6 +142,14 @@ class Cursor:
             self.expect(word)
         return True
 
+    def expect_word(self, *words: str) -> str:
+        """Take one of these words, which need not be keywords. They are given and returned in upper case."""
+        word = self.token.text.upper()
+        if word not in words:
+            raise self.error(*words)
+        self.advance()
+        return word
+
     def hint(self, *words: str) -> None:
         """Note symbols that are allowed here, but that the parser looked for without `accept`."""
         self._expected += words

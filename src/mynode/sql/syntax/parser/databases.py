@@ -9,15 +9,17 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.tokens import END
 
-_EMPTY_TEMPLATES: Final = frozenset(("template0", "template1", "default"))
-_ENCODINGS: Final = frozenset(("utf8", "utf-8", "unicode", "default"))
-_OF_NO_EFFECT: Final = frozenset(
-    (
-        *("owner", "strategy", "lc_collate", "lc_ctype", "icu_locale", "locale", "locale_provider"),
-        *("collation_version", "tablespace", "allow_connections", "connection", "is_template", "oid"),
-    )
-)
-"""Options of PostgreSQL that have no effect here: text is always UTF-8 and sorted by code points."""
+_ONLY: Final = {
+    "template": (("template0", "template1"), "copying another database is"),
+    "encoding": (("utf8", "utf-8", "unicode"), "an encoding other than UTF8 is"),
+    "allow_connections": (("true", "on", "1"), "ALLOW_CONNECTIONS false is"),
+    "connection": (("-1",), "CONNECTION LIMIT is"),
+    "is_template": (("false", "off", "0"), "IS_TEMPLATE is"),
+    "tablespace": (("pg_default",), "tablespaces are"),
+}
+"""For each of these options, the values that MyNode supports, and what the others would mean."""
+_COLLATIONS: Final = ("lc_collate", "locale", "icu_locale")
+_OF_NO_EFFECT: Final = ("strategy", "lc_ctype", "locale_provider", "collation_version", "oid")
 
 
 def parse_create_database(cursor: Cursor, position: int) -> ast.CreateDatabase:
@@ -25,20 +27,27 @@ def parse_create_database(cursor: Cursor, position: int) -> ast.CreateDatabase:
     cursor.advance()
     name = cursor.name("a database name").value
     cursor.accept("WITH")
+    owner = collation = None
     while cursor.symbol not in (";", END):
         option = cursor.advance()
-        if option.value == "connection":
-            cursor.advance()  # LIMIT
-        cursor.accept("=")
-        sign = cursor.accept("-")
-        value = cursor.advance()
-        if option.value == "template" and value.value.lower() not in _EMPTY_TEMPLATES:
-            raise cursor.unsupported("copying another database is")
-        if option.value == "encoding" and value.value.lower() not in _ENCODINGS:
-            raise cursor.unsupported("an encoding other than UTF8 is")
-        if option.value not in _OF_NO_EFFECT | {"template", "encoding"} or (sign and option.value != "connection"):
+        if option.value not in ("owner", *_ONLY, *_COLLATIONS, *_OF_NO_EFFECT):
             raise SqlSyntaxError(f'option "{option.value}" not recognized', position=option.position)
-    return ast.CreateDatabase(name, position)
+        if option.value == "connection":
+            cursor.expect("LIMIT")
+        cursor.accept("=")
+        if cursor.accept("DEFAULT"):
+            continue
+        sign = "-" * cursor.accept("-")
+        if cursor.symbol in (";", END):
+            raise cursor.error("a value")
+        if option.value in _ONLY and sign + cursor.token.value.lower() not in _ONLY[option.value][0]:
+            raise cursor.unsupported(_ONLY[option.value][1])
+        value = cursor.advance()
+        if option.value == "owner":
+            owner = ast.Identifier(value.value, value.position)
+        elif option.value in _COLLATIONS and value.value.partition(".")[0] not in ("C", "POSIX"):
+            collation = value.value
+    return ast.CreateDatabase(name, position, owner, collation)
 
 
 def parse_drop_database(cursor: Cursor, position: int) -> ast.DropDatabase:

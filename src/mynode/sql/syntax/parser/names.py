@@ -97,6 +97,8 @@ def skip_storage_parameters(cursor: Cursor) -> None:
         name = cursor.word("a storage parameter")
         if name.value not in _STORAGE_PARAMETERS and not name.value.startswith(("autovacuum_", "vacuum_")):
             raise InvalidParameterValueError(f'unrecognized parameter "{name.value}"', position=name.position)
+        if name.value == "oids" and cursor.following.value.lower() not in ("false", "off", "0"):
+            raise cursor.unsupported("tables with oids are")
         while cursor.symbol not in (",", ")", ";", END):
             cursor.advance()
         if not cursor.accept(","):

@@ -72,14 +72,16 @@ def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.Alter
         return parse_defaults(cursor, "ROLE", name, database, position)
     if cursor.accept_words("RENAME", "TO"):
         return ast.AlterRole(name, (), parse_role(cursor), position)
-    options = _parse_options(cursor, {})
+    options = _parse_options(cursor, None)
     if not options:
         raise cursor.error("RENAME", "PASSWORD")
     return ast.AlterRole(name, tuple(options.items()), None, position)
 
 
-def _parse_options(cursor: Cursor, lists: dict[str, tuple[ast.Identifier, ...]]) -> dict[str, bool | int | str | None]:
-    """The options of a role. `lists` collects the options that name other roles, by their first words."""
+def _parse_options(
+    cursor: Cursor, lists: dict[str, tuple[ast.Identifier, ...]] | None
+) -> dict[str, bool | int | str | None]:
+    """The options of a role. `lists` collects the options of CREATE that name other roles, by their first words."""
     options: dict[str, bool | int | str | None] = {}
     cursor.accept("WITH")
     while True:
@@ -93,23 +95,23 @@ def _parse_options(cursor: Cursor, lists: dict[str, tuple[ast.Identifier, ...]])
             cursor.advance()
         elif word in ("encrypted", "password"):
             if cursor.advance().value == "encrypted":
-                cursor.advance()
+                cursor.expect_word("PASSWORD")
             options["password"] = None if cursor.accept("NULL") else cursor.expect(STRING).value
         elif word == "valid":
             cursor.advance()
-            cursor.advance()
+            cursor.expect_word("UNTIL")
             options["valid_until"] = cursor.expect(STRING).value
         elif word == "connection":
             cursor.advance()
-            cursor.advance()
+            cursor.expect("LIMIT")
             if not cursor.accept("-"):  # -1 means no limit
                 raise cursor.unsupported("CONNECTION LIMIT is")
             cursor.expect(INTEGER)
-        elif word in ("in", "role", "user", "admin"):
+        elif word in ("in", "role", "user", "admin") and lists is not None:
             cursor.advance()
             if word == "in":
-                cursor.advance()
-            lists[word] = _parse_roles(cursor)
+                cursor.expect_word("ROLE", "GROUP")
+            lists[word] = (*lists.get(word, ()), *_parse_roles(cursor))
         else:
             return options
 
@@ -122,20 +124,22 @@ def parse_drop_role(cursor: Cursor, position: int) -> ast.DropRole:
 
 
 def parse_owned(cursor: Cursor, position: int) -> ast.ChangeOwned:
-    """`OWNED BY roles [CASCADE | RESTRICT]` after DROP, or `OWNED BY roles TO new_owner` after REASSIGN."""
-    cursor.advance()
+    """`OWNED BY roles [CASCADE | RESTRICT]` after DROP."""
+    cursor.expect_word("OWNED")
     cursor.expect("BY")
     roles = _parse_roles(cursor)
-    new_owner = parse_role(cursor) if cursor.accept("TO") else None
-    if new_owner is None:
-        parse_cascade(cursor)
-    return ast.ChangeOwned(roles, new_owner, position)
+    parse_cascade(cursor)
+    return ast.ChangeOwned(roles, None, position)
 
 
 def parse_reassign(cursor: Cursor) -> ast.ChangeOwned:
     """`REASSIGN OWNED BY roles TO new_owner`."""
     position = cursor.advance().position
-    return parse_owned(cursor, position)
+    cursor.expect_word("OWNED")
+    cursor.expect("BY")
+    roles = _parse_roles(cursor)
+    cursor.expect("TO")
+    return ast.ChangeOwned(roles, parse_role(cursor), position)
 
 
 # --- GRANT and REVOKE -------------------------------------------------------------------------------------------------
@@ -149,15 +153,16 @@ def parse_grant(cursor: Cursor) -> ast.Grant | ast.GrantRole:
 def parse_default_privileges(cursor: Cursor, position: int) -> ast.DefaultPrivileges:
     """`DEFAULT PRIVILEGES [FOR ROLE roles] [IN SCHEMA schemas] {GRANT | REVOKE} ...` after ALTER."""
     cursor.advance()
-    cursor.advance()
+    cursor.expect_word("PRIVILEGES")
     creators: tuple[ast.Identifier, ...] = ()
     schemas: tuple[ast.Identifier, ...] = ()
-    if cursor.accept("FOR"):
-        cursor.advance()
-        creators = _parse_roles(cursor)
-    if cursor.accept("IN"):
-        cursor.advance()
-        schemas = _parse_roles(cursor)
+    while cursor.symbol in ("FOR", "IN"):
+        if cursor.advance().symbol == "FOR":
+            cursor.expect_word("ROLE", "USER")
+            creators += _parse_roles(cursor)
+        else:
+            cursor.expect_word("SCHEMA")
+            schemas += _parse_roles(cursor)
 
     def future(cursor: Cursor) -> ast.GrantedObjects:
         return ast.GrantedObjects(_parse_plural(cursor), None, schemas)
@@ -169,12 +174,13 @@ def parse_default_privileges(cursor: Cursor, position: int) -> ast.DefaultPrivil
 
 
 def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedObjects]) -> ast.Grant | ast.GrantRole:
-    first = cursor.advance()
-    revokes = first.value == "revoke"
+    first = cursor.token
+    revokes = cursor.expect_word("GRANT", "REVOKE") == "REVOKE"
     has_option = revokes and cursor.following.value == "option" and cursor.token.value in ("grant", "admin")
     if has_option:
-        for _ in range(3):
-            cursor.advance()
+        cursor.advance()
+        cursor.advance()
+        cursor.expect("FOR")
     privileges = _parse_privileges(cursor)
     objects = parse_objects(cursor) if cursor.accept("ON") else None
     cursor.expect("FROM" if revokes else "TO")
@@ -182,8 +188,9 @@ def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedOb
     if revokes:
         parse_cascade(cursor)
     elif cursor.accept("WITH"):
-        has_option = cursor.advance().value in ("grant", "admin")
-        cursor.word("OPTION")
+        has_option = True
+        cursor.expect_word("ADMIN" if objects is None else "GRANT")
+        cursor.expect_word("OPTION")
     if objects is not None:
         return ast.Grant(revokes, privileges, objects, roles, has_option, first.position)
     if privileges is None:
@@ -210,7 +217,7 @@ def _parse_objects(cursor: Cursor) -> ast.GrantedObjects:
     if cursor.accept("ALL"):
         kind = _parse_plural(cursor)
         cursor.expect("IN")
-        cursor.advance()
+        cursor.expect_word("SCHEMA")
         return ast.GrantedObjects(kind, None, _parse_roles(cursor))
     kind = "TABLE"
     if cursor.token.value.upper() in _KINDS:
@@ -243,8 +250,10 @@ def at_owner(cursor: Cursor) -> bool:
     return cursor.token.value == "owner" and cursor.following.symbol == "TO"
 
 
-def parse_owner(cursor: Cursor, kind: str, name: ast.TableName, position: int) -> ast.ChangeOwner:
+def parse_owner(
+    cursor: Cursor, kind: str, name: ast.TableName, position: int, *, if_exists: bool = False
+) -> ast.ChangeOwner:
     """`OWNER TO role` after ALTER and the object."""
     cursor.advance()
     cursor.advance()
-    return ast.ChangeOwner(kind, name, parse_role(cursor), position)
+    return ast.ChangeOwner(kind, name, parse_role(cursor), position, if_exists)

@@ -12,7 +12,7 @@ from mynode.sql.syntax.parser.names import (
     parse_tables,
     parse_type,
 )
-from mynode.sql.syntax.parser.roles import at_owner, parse_role
+from mynode.sql.syntax.parser.roles import at_owner, parse_owner
 from mynode.sql.syntax.parser.tables import parse_stored_expression, parse_table_constraint
 from mynode.sql.syntax.tokens import STRING
 
@@ -44,15 +44,12 @@ def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum | ast.Cre
     return ast.CreateEnum(name, tuple(labels), position)
 
 
-def parse_alter_type(cursor: Cursor, position: int) -> ast.AlterType | ast.Maintain:
-    """`{TYPE | DOMAIN} name {action | OWNER TO role}` after ALTER. OWNER TO has no effect."""
+def parse_alter_type(cursor: Cursor, position: int) -> ast.AlterType | ast.ChangeOwner:
+    """`{TYPE | DOMAIN} name {action | OWNER TO role}` after ALTER."""
     kind = cursor.advance().value
     name = parse_table(cursor)
     if at_owner(cursor):
-        cursor.advance()
-        cursor.advance()
-        parse_role(cursor)
-        return ast.Maintain(f"ALTER {kind.upper()}", (), position)
+        return parse_owner(cursor, kind.upper(), name, position)
     action: ast.TypeAlteration
     if cursor.symbol == "RENAME" and cursor.following.symbol == "TO":
         cursor.accept_words("RENAME", "TO")
