@@ -310,8 +310,4 @@ def _table(copy: ast.Copy) -> str:
     table = copy.table
     if table is None:
         raise AssertionError("a COPY of a query has no table")
-    return (
-        always_quoted(table.name)
-        if table.schema is None
-        else f"{always_quoted(table.schema)}.{always_quoted(table.name)}"
-    )
+    return ".".join(always_quoted(part) for part in (table.database, table.schema, table.name) if part is not None)

@@ -30,7 +30,9 @@ default there are no grants, but everybody may use `public` and connect to datab
 columns can have a comment. Primary keys and indexes can also have a constraint_comment. Tables and views can
 have triggers (`routines`). Schemas and databases can have default_grants (creator, kind, grants).
 
-The options of a view are a comment before its query, because older nodes keep only the fields that they know.
+Checks and foreign keys can have not_valid, and indexes nulls_are_equal and primary (default: false). These are written
+only once all nodes know them (`base.versions`). The options of a view are a comment before its query, because older
+nodes keep only the fields that they know.
 """
 
 from __future__ import annotations
@@ -110,7 +112,9 @@ def encode_table(table: Table) -> bytes:
                 "shortest_record": None if table.shortest_record == table.slots else table.shortest_record,
                 "primary_key": primary_key and _encode_primary_key(primary_key),
                 "checks": [
-                    _commented({"name": check.name, "condition": check.condition}, check) for check in table.checks
+                    _commented({"name": check.name, "condition": check.condition}, check)
+                    | ({"not_valid": True} if check.not_valid else {})
+                    for check in table.checks
                 ],
                 "foreign_keys": [_encode_foreign_key(foreign_key) for foreign_key in table.foreign_keys],
                 "referenced_by": table.referenced_by,
@@ -420,7 +424,7 @@ def _encode_foreign_key(foreign_key: ForeignKey) -> _Fields:
     for field, action in (("on_delete", foreign_key.on_delete), ("on_update", foreign_key.on_update)):
         if action is not ReferentialAction.NO_ACTION:
             fields[field] = action.value
-    for field in ("match_full", "deferrable", "deferred"):
+    for field in ("match_full", "deferrable", "deferred", "not_valid"):
         if getattr(foreign_key, field):
             fields[field] = True
     return _commented(fields, foreign_key)
@@ -441,6 +445,7 @@ def _decode_foreign_key(fields: _Fields) -> ForeignKey:
         fields.get("comment"),
         fields.get("deferrable", False),
         fields.get("deferred", False),
+        fields.get("not_valid", False),
     )
 
 
@@ -475,6 +480,8 @@ def _encode_index(index: Index) -> _Fields:
             "included": index.included,
             "classes": index.classes,
             "deferred": index.deferred,
+            "nulls_are_equal": index.nulls_are_equal,
+            "primary": index.is_primary,
         },
         required=("id",),
     )
@@ -494,6 +501,8 @@ def _decode_index(fields: _Fields) -> Index:
         fields.get("included", ()),
         fields.get("classes", ()),
         fields.get("deferred", False),
+        fields.get("nulls_are_equal", False),
+        fields.get("primary", False),
     )
 
 

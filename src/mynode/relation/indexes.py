@@ -125,7 +125,8 @@ class IndexEntries:
         return any(old[ordinal] != new[ordinal] for ordinal in self._columns)
 
     def _has_null(self, row: Row) -> bool:
-        return None in [row[ordinal] for ordinal in self._columns]
+        """Whether the row has a NULL that equals nothing."""
+        return None in [row[ordinal] for ordinal in self._columns] and not self.index.nulls_are_equal
 
     def _shown(self, row: Row) -> str:
         return shown_columns(self._table, self._columns, [row[ordinal] for ordinal in self._columns])
@@ -236,8 +237,8 @@ class DeferrableEntries(IndexEntries):
         return tuple([row[ordinal] for ordinal in self._columns])
 
     def _count(self, transaction: Transaction, values: Row) -> int:
-        """The number of entries with these values, but at most 2. NULL equals nothing."""
-        if None in values:
+        """The number of entries with these values, but at most 2."""
+        if None in values and not self.index.nulls_are_equal:
             return 0
         low = self.prefix + b"".join([encode(value) for (_, encode), value in zip(self._encoders, values, strict=True)])
         transaction.notes.ask(low, FOR_NO_KEY_UPDATE)

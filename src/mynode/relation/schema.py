@@ -171,6 +171,9 @@ class Index(Frozen):
         condition: SQL text. If it is given, the index has only the rows for which it is TRUE.
         deferred: the constraint is INITIALLY DEFERRED.
         included: ordinals of the columns of INCLUDE, which have no effect.
+        nulls_are_equal: NULLS NOT DISTINCT: a NULL conflicts with another NULL.
+        is_primary: the constraint is a DEFERRABLE PRIMARY KEY. Rows cannot be stored by such a key, because a
+            transaction can hold duplicates. So the table has no `PrimaryKey`, and only clients see this one.
     """
 
     id: int
@@ -185,6 +188,8 @@ class Index(Frozen):
     included: tuple[int, ...] = ()
     classes: tuple[str | None, ...] = ()
     deferred: bool = False
+    nulls_are_equal: bool = False
+    is_primary: bool = False
 
     @property
     def deferrable(self) -> bool:
@@ -199,11 +204,12 @@ class Index(Frozen):
 
 
 class Check(Frozen):
-    """A condition that must not be FALSE for any row, as SQL text."""
+    """A condition that must not be FALSE for any row, as SQL text. Older rows can violate it if it is `not_valid`."""
 
     name: str
     condition: str
     comment: str | None = None
+    not_valid: bool = False
 
 
 class ForeignKey(Frozen):
@@ -216,6 +222,7 @@ class ForeignKey(Frozen):
         match_full: either all columns must be NULL, or none.
         deferrable: SET CONSTRAINTS may postpone the check until the transaction ends.
         deferred: the check is deferred by default.
+        not_valid: the rows that existed when it was added were not checked.
     """
 
     name: str
@@ -228,6 +235,7 @@ class ForeignKey(Frozen):
     comment: str | None = None
     deferrable: bool = False
     deferred: bool = False
+    not_valid: bool = False
 
 
 class OnCommit(Enum):

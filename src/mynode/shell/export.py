@@ -267,7 +267,7 @@ def _table(
             value += f"\n        ({identities[f'{name}.{column}']})"
         parts.append(f"{column} {type_name}{value}{not_null}")
     for constraint, kind, definition in constraints:
-        if kind == "f":
+        if kind == "f" or definition.endswith(" NOT VALID"):
             after.append(f"ALTER TABLE {name} ADD CONSTRAINT {constraint} {definition}")
         elif kind in ("p", "u", "c"):
             parts.append(f"CONSTRAINT {constraint} {definition}")

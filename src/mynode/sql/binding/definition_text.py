@@ -20,7 +20,14 @@ from typing import Final, NamedTuple
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.relation.names import RelationKey, name_of, relation_key, search_path
-from mynode.sql.binding.names import domain_named, resolve_type, schema_of_enum, visible_relation, visible_type
+from mynode.sql.binding.names import (
+    current_catalog,
+    domain_named,
+    resolve_type,
+    schema_of_enum,
+    visible_relation,
+    visible_type,
+)
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
@@ -338,6 +345,8 @@ class ExpressionPrinter:
                 return array
             return self._cast_to(array, written) if operand.elements else Piece(f"{array.text}::{written}")
         piece, bound = self.piece(operand), self.notes.bound(operand)
+        if isinstance(operand, ast.RowValue) and has_rows(type_):
+            return Piece(f"{piece.text}::{written}")
         if (
             isinstance(operand, ast.StringLiteral | ast.NullLiteral)
             and not is_domain
@@ -465,7 +474,7 @@ class ExpressionPrinter:
         for ordinal, name in enumerate(node.names, len(arguments) - len(node.names)):
             arguments[ordinal] = f"{quote_identifier(name)} => {arguments[ordinal]}"
         name = node.name.upper() if node.name in _KEYWORD_CALLS else quote_identifier(node.name)
-        if node.schema is not None and (node.schema not in search_path() or is_function(node.name)):
+        if node.schema is not None and (node.schema != _first_schema_with(node.name) or is_function(node.name)):
             name = f"{quote_identifier(node.schema)}.{name}"
         if node.variadic:
             arguments[-1] = f"VARIADIC {arguments[-1]}"
@@ -572,6 +581,12 @@ def _operands(node: ast.Logical) -> tuple[ast.Expression, ...]:
     first, *others = node.operands
     is_same = isinstance(first, ast.Logical) and first.operator is node.operator
     return (*_operands(first), *others) if is_same and isinstance(first, ast.Logical) else node.operands
+
+
+def _first_schema_with(function: str) -> str | None:
+    """The first schema on the search path that has a function with this name."""
+    schemas = {routine.schema for routine in current_catalog().routines.values() if routine.name == function}
+    return next((schema for schema in search_path() if schema in schemas), None)
 
 
 def _has_columns(node: ast.Expression) -> bool:

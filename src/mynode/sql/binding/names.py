@@ -19,7 +19,8 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
     WrongObjectTypeError,
 )
-from mynode.relation.catalog import Catalog
+from mynode.relation.catalog import FIRST_NAME, Catalog
+from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.names import (
     PUBLIC,
     RelationKey,
@@ -108,11 +109,21 @@ class TableNames:
         bound = self.bound(name)
         if bound is not None:
             return bound.table
+        self._check_database(name)
         if name.schema is not None:
             return relation_key(real_schema(name.schema), name.name)
         is_there = exists or self._is_table_or_view
         keys = [relation_key(schema, name.name) for schema in self.path or ("",)]
         return next(filter(is_there, keys), keys[0])
+
+    def _check_database(self, name: ast.TableName) -> None:
+        """Raises `FeatureNotSupportedError` if the name has a database that is not the current one."""
+        if name.database is not None and self.catalog.database_name != (
+            FIRST_NAME if name.database in ALSO_FIRST else name.database
+        ):
+            raise FeatureNotSupportedError(
+                f'cross-database references are not implemented: "{name.database}.{name}"', position=name.position
+            )
 
     def _is_table_or_view(self, key: RelationKey) -> bool:
         return key in self.catalog.tables or key in self.catalog.views
@@ -218,6 +229,7 @@ class TableNames:
         it is one of `VIRTUAL_SCHEMAS`.
         """
         _refuse_virtual(name)
+        self._check_database(name)
         if name.schema is not None and name.schema not in (*self.catalog.schemas, PG_TEMP):
             raise _missing_schema(name)
 

@@ -83,6 +83,7 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     text = f"CREATE {unique}INDEX {quoted(index.name)} ON {name} USING btree ({columns})"
     if isinstance(index, Index) and index.included:
         text += f" INCLUDE ({_names(table, index.included)})"
+    text += _nulls(index)
     condition = index_condition(table, index, pretty=pretty)
     return text if condition is None else f"{text} WHERE {condition}"
 
@@ -99,7 +100,7 @@ def check_condition_text(check: Check, of: Table | UserType, *, pretty: bool = F
 
 def check_definition(check: Check, of: Table | UserType, *, pretty: bool) -> str:
     """The same as `constraint_definition`, for a CHECK of a table or domain."""
-    return f"CHECK ({check_condition_text(check, of, pretty=pretty)})"
+    return f"CHECK ({check_condition_text(check, of, pretty=pretty)}){' NOT VALID' * check.not_valid}"
 
 
 def stored_text(text: str, table: Table | None, *, pretty: bool = False) -> str:
@@ -135,7 +136,8 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
         case PrimaryKey() as key:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
         case Index() as index:
-            return f"UNIQUE ({_names(table, (column.ordinal for column in index.columns))}){_modes(index)}"
+            words = "PRIMARY KEY" if index.is_primary else "UNIQUE" + _nulls(index)
+            return f"{words} ({_names(table, (column.ordinal for column in index.columns))}){_modes(index)}"
         case Check() as check:
             return check_definition(check, table, pretty=pretty)
         case ForeignKey() as foreign:
@@ -146,7 +148,11 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             for event, action in (("UPDATE", foreign.on_update), ("DELETE", foreign.on_delete)):
                 if action is not ReferentialAction.NO_ACTION:
                     text += f" ON {event} {action.value}"
-            return text + _modes(foreign)
+            return text + _modes(foreign) + " NOT VALID" * foreign.not_valid
+
+
+def _nulls(index: Index | PrimaryKey) -> str:
+    return " NULLS NOT DISTINCT" if isinstance(index, Index) and index.nulls_are_equal else ""
 
 
 def _modes(constraint: ForeignKey | Index) -> str:

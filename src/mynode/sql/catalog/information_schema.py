@@ -259,7 +259,12 @@ def _constraints(catalog: Catalog) -> Iterator[_Constraint]:
             yield _key(table, key.name, "PRIMARY KEY", key.columns)
         for index in table.indexes:
             if index.is_constraint:
-                yield _key(table, index.name, "UNIQUE", tuple(column.ordinal for column in index.columns))
+                yield _key(
+                    table,
+                    index.name,
+                    "PRIMARY KEY" if index.is_primary else "UNIQUE",
+                    tuple(column.ordinal for column in index.columns),
+                )
         for foreign in table.foreign_keys:
             used = (foreign.table, foreign.referenced)
             yield _Constraint(table, foreign.name, "FOREIGN KEY", foreign.columns, used, foreign_key=foreign)

@@ -174,7 +174,7 @@ class CatalogObjects:
             for index in table.indexes:
                 if index.is_constraint:
                     oid = self.constraint_oid(table, index.name)
-                    yield Constraint(oid, "u", table, FIRST_ID + index.id, index)
+                    yield Constraint(oid, "p" if index.is_primary else "u", table, FIRST_ID + index.id, index)
             for foreign in table.foreign_keys:
                 unique = self._unique_index(foreign)
                 yield Constraint(self.constraint_oid(table, foreign.name), "f", table, unique, foreign)

@@ -161,7 +161,7 @@ def _of_indexes(objects: CatalogObjects) -> Iterator[tuple[Relation, Table, Inde
 def _indexes(objects: CatalogObjects) -> Iterator[Row]:
     for relation, table, index in _of_indexes(objects):
         columns = key_columns(index)
-        is_key = isinstance(index, PrimaryKey)
+        is_key = isinstance(index, PrimaryKey) or index.is_primary
         included: tuple[int, ...]
         if isinstance(index, PrimaryKey):
             types, included, is_ready = [table.columns[ordinal].type for ordinal in index.columns], (), True
@@ -176,6 +176,7 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             Vector(map(operator_class, types, pattern_classes(table, index))),
             Vector(column.descending + 2 * column.nulls_first for column in columns),
             *(index_expressions(index), index.condition if isinstance(index, Index) else None),
+            isinstance(index, Index) and index.nulls_are_equal,
         )
 
 
@@ -188,8 +189,16 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
     for constraint in objects.constraints.values():
         pause_if_due()
         table, of = constraint.table, constraint.of
+        is_valid = not (isinstance(of, Check | ForeignKey) and of.not_valid)
         yield (
-            *(constraint.oid, of.name, objects.schemas[table.schema], constraint.kind, True, objects.oid_of(table.key)),
+            *(
+                constraint.oid,
+                of.name,
+                objects.schemas[table.schema],
+                constraint.kind,
+                is_valid,
+                objects.oid_of(table.key),
+            ),
             *(constraint.index, *_referenced(of, objects), True, constraint.kind != "c"),
             tuple(ordinal + 1 for ordinal in constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
@@ -284,7 +293,7 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_attrdef": Filling("oid adrelid adnum adbin", _defaults),
     "pg_catalog.pg_index": Filling(
         "indexrelid indrelid indnatts indnkeyatts indisunique indisprimary indimmediate indisvalid indisready "
-        "indislive indkey indcollation indclass indoption indexprs indpred",
+        "indislive indkey indcollation indclass indoption indexprs indpred indnullsnotdistinct",
         _indexes,
     ),
     "pg_catalog.pg_constraint": Filling(

@@ -14,6 +14,7 @@ renamed or added since the view was created.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import chain, count
 from typing import Final, TypeAlias
 
@@ -270,7 +271,7 @@ class _QueryPrinter(ExpressionPrinter):
             self._in_sight |= {alias}
             self._columns |= {column: (alias, name) for column, name in self._column_names(reference).items()}
 
-    def _column_names(self, reference: ast.NamedTable | ast.DerivedTable | ast.FunctionTable) -> dict[PlanColumn, str]:
+    def _column_names(self, reference: ast.TableReference) -> dict[PlanColumn, str]:
         """The names of a source's columns: the current ones, unless the query gives others or joins by the old ones."""
         source = self.notes.source(reference)
         if source is None:
@@ -289,12 +290,19 @@ class _QueryPrinter(ExpressionPrinter):
         return names
 
     def _source(self, reference: ast.TableReference) -> str:
-        if isinstance(reference, ast.JoinedTables):
+        if isinstance(reference, ast.JoinedTables) and reference.alias is None:
             return self._joins(reference)
         alias, names = self._aliases[id(reference)], self._column_names(reference)
         lists_columns = bool(reference.columns) or any(column.name != name for column, name in names.items())
         columns = [quote_identifier(name) for name in names.values()]
-        if isinstance(reference, ast.NamedTable):
+        if isinstance(reference, ast.JoinedTables):
+            outside = self._columns, self._in_sight
+            self._columns = dict(self._columns)
+            self._name_sources([replace(reference, alias=None)])
+            lists_columns |= any(self._columns[column][1] != name for column, name in names.items())
+            text = f"({self._joins(reference)})" if self.pretty else self._joins(reference)
+            self._columns, self._in_sight = outside
+        elif isinstance(reference, ast.NamedTable):
             key = self._relations.get(id(reference))
             name = reference.table.name if key is None else name_of(key)
             text = quote_identifier(name) if key is None else visible_relation(key, is_hidden=name in self._common)
@@ -322,9 +330,11 @@ class _QueryPrinter(ExpressionPrinter):
             )
             text += self._clause(" JOIN " if kind is ast.JoinKind.INNER else f" {kind.value} JOIN ", _ITEM_INDENT)
             right = self._source(join.table)
-            text += f"({right})" if self.pretty and isinstance(join.table, ast.JoinedTables) else right
+            is_bare = isinstance(join.table, ast.JoinedTables) and join.table.alias is None
+            text += f"({right})" if self.pretty and is_bare else right
             if using:
                 text += f" USING ({_names(using)})"
+                text += "" if join.using_alias is None else f" AS {quote_identifier(join.using_alias)}"
             elif join.on is not None:
                 condition = self.piece(join.on).text
                 text += f" ON {condition}" if self.pretty else f" ON ({condition})"
@@ -341,9 +351,9 @@ def _unused(name: str, taken: Container[str]) -> str:
 
 def _leaves(
     references: Iterable[ast.TableReference],
-) -> Iterator[ast.NamedTable | ast.DerivedTable | ast.FunctionTable]:
+) -> Iterator[ast.TableReference]:
     for reference in references:
-        if isinstance(reference, ast.JoinedTables):
+        if isinstance(reference, ast.JoinedTables) and reference.alias is None:
             yield from _leaves((reference.first, *(join.table for join in reference.joins)))
         else:
             yield reference

@@ -117,7 +117,7 @@ class Builder:
         """The function that executes the statement."""
         execute = self._statement(node)
         if isinstance(node, plan.SchemaPlan):
-            execute = schema_changes.when_settled(execute)
+            execute = schema_changes.when_settled(schema_changes.when_upgraded(execute, node))
         elif isinstance(node, plan.DataPlan) and not isinstance(node, plan.Select):
             execute = checking_unique(execute, self.tables.values())
         if self._keeps_rows:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import assert_never
 
+from mynode.base.errors import OperationRefusedError
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError
 from mynode.mvcc.locks import NOWAIT
@@ -37,7 +38,7 @@ from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Sequence, UserType, View
+from mynode.relation.schema import Check, ForeignKey, Index, Sequence, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.alter_table import alter_table
@@ -54,6 +55,32 @@ def when_settled(execute: Execute) -> Execute:
     def run(context: ExecutionContext) -> Execution:
         if context.deferral is not None:
             context.deferral.refuse_schema_change()
+        return execute(context)
+
+    return run
+
+
+def when_upgraded(execute: Execute, node: plan.SchemaPlan) -> Execute:
+    """Wrap a schema change so that it raises `OperationRefusedError` while a node could not read what it stores."""
+    parts: list[Check | ForeignKey | Index | None] = []
+    match node:
+        case plan.CreateTable(table):
+            parts += table.indexes
+        case plan.CreateIndex(_, draft):
+            parts.append(draft)
+        case plan.AlterTable(alteration=plan.Alteration() as after):
+            parts += (*after.table.checks, *after.table.foreign_keys, *after.indexes)
+    if not any(
+        each.nulls_are_equal or each.is_primary if isinstance(each, Index) else each.not_valid for each in parts if each
+    ):
+        return execute
+
+    def run(context: ExecutionContext) -> Execution:
+        if not context.numbers.all_upgraded():
+            raise OperationRefusedError(
+                "NOT VALID, NULLS NOT DISTINCT and deferrable primary keys need a newer version of MyNode on all nodes",
+                hint="Upgrade the other nodes first.",
+            )
         return execute(context)
 
     return run

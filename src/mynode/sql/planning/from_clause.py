@@ -133,11 +133,15 @@ class FromPlanner:
     def _reference(self, reference: ast.TableReference, before: tuple[Scope, ...]) -> Rows:
         """One table, query, function or join. `before` contains what a LATERAL query or a function can use."""
         if isinstance(reference, ast.JoinedTables):
-            left = self._reference(reference.first, before)
+            rows = self._reference(reference.first, before)
             for join in reference.joins:
-                left = self._join(left, join, before)
-            return left
-        rows = self._single(reference, before)
+                rows = self._join(rows, join, before)
+            if reference.alias is None:
+                return rows
+            columns = called(tuple(rows.scope.columns()), reference.alias, reference.columns)
+            rows = Rows(rows.node, Scope((Source(reference.alias, columns),)))
+        else:
+            rows = self._single(reference, before)
         if (notes := current_notes()) is not None:
             notes.add_source(reference, rows.scope.sources[0])
         return rows
@@ -360,6 +364,9 @@ class FromPlanner:
             node = plan.Project(node, (*passed, *computed), (*node.columns, *new))
         rest = [column for column in (*left.scope.columns(), *right.scope.columns()) if column not in hidden]
         visible = (*merged, *(joined.get(column, column) for column in rest))
+        if join.using_alias is not None:
+            shared = Source(join.using_alias, called(merged, join.using_alias, ()))
+            scope = side_by_side(scope, Scope((shared,)), join.position)
         return Rows(node, replace(scope, visible=visible))
 
 

@@ -18,6 +18,7 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedColumnError,
     UndefinedObjectError,
+    WrongObjectTypeError,
 )
 from mynode.relation.names import RelationKey
 from mynode.relation.references import unique_ordinals
@@ -193,6 +194,10 @@ class _Alteration:
                 self._drop_expression(action)
             case ast.AddConstraint():
                 self._add_constraint(action.constraint)
+            case ast.ValidateConstraint():
+                self._validate(action.constraint)
+            case ast.SetColumnOption():
+                self._ordinal(action.column)
             case ast.DropConstraint():
                 self._drop_constraint(action)
             case ast.RenameColumn():
@@ -320,8 +325,8 @@ class _Alteration:
 
     def _set_not_null(self, action: ast.SetNotNull) -> None:
         ordinal = self._ordinal(action.column)
-        column, key = self._table.columns[ordinal], self._table.primary_key
-        if not action.not_null and key is not None and ordinal in key.columns:
+        column = self._table.columns[ordinal]
+        if not action.not_null and ordinal in self._key_columns():
             raise InvalidTableDefinitionError(
                 f'column "{column.name}" is in a primary key', position=action.column.position
             )
@@ -369,7 +374,7 @@ class _Alteration:
             value, action, changed, self._before.name, self._columns_before, self._ids
         )
         self._foreign_keys += self._references_of(ordinal, changed, action.column.position)
-        self._checks += [check.name for check in self._table.checks]
+        self._checks += [check.name for check in self._table.checks if not check.not_valid]
         self._change_column(ordinal, changed)
         self._rewrites = True
 
@@ -386,7 +391,7 @@ class _Alteration:
                 other = parent.ordinal_of(key.referenced[key.columns.index(ordinal)])
                 if other is not None and not holds_the_same(parent.columns[other].type, changed.type):
                     raise incompatible(key.name, changed, parent.columns[other], at)
-                yield key.name
+                yield from () if key.not_valid else (key.name,)
         for child in map(self._tables.known, self._before.referenced_by):
             for key in child.foreign_keys:
                 if key.table == self._before.key and name in key.referenced:
@@ -430,20 +435,42 @@ class _Alteration:
             )
         match constraint:
             case ast.Check():
-                check = define_check(constraint, table, taken, self._ids)
+                check = replace(define_check(constraint, table, taken, self._ids), not_valid=constraint.not_valid)
                 self._table = replace(table, checks=(*table.checks, check))
-                self._checks.append(check.name)
+                self._checks += [] if check.not_valid else [check.name]
             case ast.ForeignKey():
                 parent = parent_of(table, constraint, self._tables)
-                foreign_key = define_foreign_key(constraint, table, parent, taken)
+                foreign_key = replace(
+                    define_foreign_key(constraint, table, parent, taken), not_valid=constraint.not_valid
+                )
                 self._table = replace(table, foreign_keys=(*table.foreign_keys, foreign_key))
-                self._foreign_keys.append(foreign_key.name)
+                self._foreign_keys += [] if foreign_key.not_valid else [foreign_key.name]
             case ast.Unique():
+                if constraint.is_primary:
+                    self._prepare_primary_key(constraint)
                 self._indexes.append(unique_index(constraint, table, self._is_taken))
             case ast.PrimaryKey():
                 self._add_primary_key(constraint)
             case _:
                 assert_never(constraint)
+
+    def _validate(self, name: ast.Identifier) -> None:
+        table = self._table
+        if name.name not in table.constraint_names():
+            message = f'constraint "{name.name}" of relation "{table.name}" does not exist'
+            raise UndefinedObjectError(message, position=name.position)
+        checks = [check for check in table.checks if check.name == name.name]
+        keys = [key for key in table.foreign_keys if key.name == name.name]
+        if not checks and not keys:
+            message = f'constraint "{name.name}" of relation "{table.name}" is not a foreign key or check constraint'
+            raise WrongObjectTypeError(message, position=name.position)
+        self._checks += [check.name for check in checks if check.not_valid]
+        self._foreign_keys += [key.name for key in keys if key.not_valid]
+        self._table = replace(
+            table,
+            checks=tuple(replace(check, not_valid=False) if check in checks else check for check in table.checks),
+            foreign_keys=tuple(replace(key, not_valid=False) if key in keys else key for key in table.foreign_keys),
+        )
 
     def _is_taken(self, name: str) -> bool:
         """Whether the name is unavailable for a new index or key. It is free if an earlier action dropped it, or if it
@@ -456,9 +483,18 @@ class _Alteration:
             return self._table.primary_key is not None
         return self._tables.is_taken(self._table.schema, name)
 
-    def _add_primary_key(self, constraint: ast.PrimaryKey) -> None:
+    def _key_columns(self) -> tuple[int, ...]:
+        """The ordinals of the primary key's columns, even if it is deferrable."""
+        key, indexes = self._table.primary_key, (*self._table.indexes, *self._indexes)
+        deferrable = (
+            each.ordinal for index in indexes if index.is_primary and index.is_ready for each in index.columns
+        )
+        return tuple(deferrable) if key is None else key.columns
+
+    def _prepare_primary_key(self, constraint: ast.PrimaryKey | ast.Unique) -> tuple[int, ...]:
+        """Make the columns of a new primary key NOT NULL. Returns their ordinals."""
         table = self._table
-        if table.primary_key is not None:
+        if self._key_columns():
             raise InvalidTableDefinitionError(
                 f'multiple primary keys for table "{table.name}" are not allowed', position=constraint.position
             )
@@ -466,7 +502,11 @@ class _Alteration:
         for ordinal in ordinals:
             self._change_column(ordinal, replace(self._table.columns[ordinal], not_null=True))
             self._not_null.append(table.columns[ordinal].name)
-        name = constraint.name or default_name(table.name, (), "pkey")
+        return ordinals
+
+    def _add_primary_key(self, constraint: ast.PrimaryKey) -> None:
+        ordinals = self._prepare_primary_key(constraint)
+        name = constraint.name or default_name(self._table.name, (), "pkey")
         if self._is_taken(name):
             raise DuplicateTableError(f'relation "{name}" already exists', position=constraint.position)
         self._table = replace(self._table, primary_key=PrimaryKey(name, ordinals))

@@ -72,6 +72,7 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
         condition = _NEVER
         tables.notices.append(Notice(_GIN_IS_EMPTY, "01000", "WARNING"))
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included)
+    draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
     if statement.name is None:
@@ -232,7 +233,7 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
             continue
         index = unique_index(constraint, table, lambda name: name in taken or tables.is_taken(table.schema, name))
         columns = tuple(column.ordinal for column in index.columns)
-        if constraint.name is not None or index.deferrable or columns not in said:
+        if constraint.name is not None or index.deferrable or index.nulls_are_equal or columns not in said:
             indexes.append(index)
             taken.add(index.name)
         if not index.deferrable:
@@ -259,9 +260,18 @@ def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str],
     _check_count(len(ordinals), constraint.position)
     columns = tuple(map(KeyColumn, ordinals))
     defaults = default_names(table.name, [table.columns[ordinal].name for ordinal in ordinals], _CONSTRAINT)
+    if constraint.is_primary:
+        defaults = default_names(table.name, (), "pkey")
     for name in defaults if constraint.name is None else (constraint.name,):
         draft = Index(
-            NO_ID, name, columns, is_unique=not constraint.deferrable, is_constraint=True, deferred=constraint.deferred
+            NO_ID,
+            name,
+            columns,
+            is_unique=not constraint.deferrable,
+            is_constraint=True,
+            deferred=constraint.deferred,
+            nulls_are_equal=constraint.nulls_are_equal,
+            is_primary=constraint.is_primary,
         )
         if not is_taken(name) or unfinished(table, draft) is not None:
             return draft

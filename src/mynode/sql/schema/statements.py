@@ -25,6 +25,7 @@ from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_changes import check_repeatable, with_changes
+from mynode.sql.schema import like
 from mynode.sql.schema.alter_relation import alter_relation, as_alter_relation
 from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.comments import plan_comment
@@ -198,6 +199,7 @@ class Planner:
         return replace(column, type=replace(column.type, name="text"))
 
     def _create_table(self, statement: ast.CreateTable) -> plan.CreateTable:
+        statement = like.written_out(statement, self._tables)
         statement = replace(statement, columns=tuple(map(self._without_search, statement.columns)))
         table = define_table(statement, self._schema_of(statement), self._ids)
         table = with_sequences(table, statement.columns, self._tables)
@@ -205,7 +207,7 @@ class Planner:
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
         keys = foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
         table = replace(table, foreign_keys=keys, on_commit=statement.on_commit)
-        return plan.CreateTable(table, statement.if_not_exists)
+        return plan.CreateTable(like.completed(table, statement, self._tables), statement.if_not_exists)
 
     def _show_columns(self, name: ast.TableName) -> plan.Select:
         view = self._tables.view(name)

@@ -52,7 +52,7 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
             )
     _refuse_twice_named(statement)
     primary_key = _primary_key(statement, ordinals)
-    in_key = primary_key.columns if primary_key else ()
+    in_key = {ordinals.get(column.name) for key in _primary_keys(statement) for column in key.columns}
     new = _new_relations(statement, schema)
     columns = tuple(
         define_column(definition, ordinal, in_key=ordinal in in_key, ids=ids, new=new)
@@ -166,23 +166,24 @@ def define_column(
     return column if definition.default is None else with_stored_default(column, definition.default, new)
 
 
+def _primary_keys(statement: ast.CreateTable) -> list[ast.PrimaryKey | ast.Unique]:
+    keys = (each for each in statement.constraints if isinstance(each, ast.PrimaryKey | ast.Unique))
+    return [key for key in keys if isinstance(key, ast.PrimaryKey) or key.is_primary]
+
+
 def _primary_key(statement: ast.CreateTable, ordinals: dict[str, int]) -> PrimaryKey | None:
-    primary_key: PrimaryKey | None = None
-    for constraint in statement.constraints:
-        if not isinstance(constraint, ast.PrimaryKey):
-            continue
-        if primary_key is not None:
+    """The key by which rows are stored; a deferrable primary key is an index instead."""
+    match _primary_keys(statement):
+        case [ast.PrimaryKey() as key]:
+            return PrimaryKey(key.name or default_name(statement.table.name, (), "pkey"), key_ordinals(key, ordinals))
+        case [_, second, *_]:
             raise InvalidTableDefinitionError(
-                f'multiple primary keys for table "{statement.table.name}" are not allowed',
-                position=constraint.position,
+                f'multiple primary keys for table "{statement.table.name}" are not allowed', position=second.position
             )
-        primary_key = PrimaryKey(
-            constraint.name or default_name(statement.table.name, (), "pkey"), key_ordinals(constraint, ordinals)
-        )
-    return primary_key
+    return None
 
 
-def key_ordinals(constraint: ast.PrimaryKey, ordinals: Mapping[str, int]) -> tuple[int, ...]:
+def key_ordinals(constraint: ast.PrimaryKey | ast.Unique, ordinals: Mapping[str, int]) -> tuple[int, ...]:
     """The ordinals of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`."""
     key_columns: list[int] = []
     for column in constraint.columns:

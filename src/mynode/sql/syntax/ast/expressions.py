@@ -23,11 +23,12 @@ class Identifier(Located):
 
 
 class TableName(Located):
-    """`name` or `schema.name`."""
+    """`[[database.]schema.]name`. Only the current database can be named."""
 
     schema: str | None
     name: str
     position: int
+    database: str | None = None
 
     def __str__(self) -> str:
         return self.name if self.schema is None else f"{self.schema}.{self.name}"

@@ -75,7 +75,7 @@ class JoinKind(Enum):
 
 
 class Join(Located):
-    """`[NATURAL] kind JOIN table [ON on | USING (using)]`, without the left table.
+    """`[NATURAL] kind JOIN table [ON on | USING (using) [AS using_alias]]`, without the left table.
 
     It has exactly one of `on`, `using` and `natural`; a CROSS JOIN has none of them.
     """
@@ -86,14 +86,20 @@ class Join(Located):
     using: tuple[Identifier, ...]
     natural: bool
     position: int
+    using_alias: str | None = None
 
 
 class JoinedTables(Located):
-    """`table JOIN ... JOIN ...`. Each join has all tables before it on its left side."""
+    """`table JOIN ... JOIN ...`. Each join has all tables before it on its left side.
+
+    In `(...) [AS] alias [(columns)]`, the alias replaces the names of the tables inside.
+    """
 
     first: TableReference
     joins: tuple[Join, ...]
     position: int
+    alias: str | None = None
+    columns: tuple[Identifier, ...] = ()
 
 
 TableReference: TypeAlias = NamedTable | DerivedTable | FunctionTable | JoinedTables

@@ -155,13 +155,20 @@ class PrimaryKey(Located):
 
 
 class Unique(Located):
-    """`[CONSTRAINT name] UNIQUE (columns)`, or UNIQUE in the definition of a column."""
+    """`[CONSTRAINT name] UNIQUE (columns)`, or UNIQUE in the definition of a column.
+
+    Attributes:
+        nulls_are_equal: whether NULLS NOT DISTINCT is written.
+        is_primary: it is written as a DEFERRABLE PRIMARY KEY, which is stored like a unique constraint.
+    """
 
     name: str | None
     columns: tuple[Identifier, ...]
     position: int
     deferrable: bool = False
     deferred: bool = False
+    nulls_are_equal: bool = False
+    is_primary: bool = False
 
 
 class Check(Located):
@@ -175,6 +182,7 @@ class Check(Located):
     condition: StoredExpression
     column: str | None
     position: int
+    not_valid: bool = False
 
 
 class ForeignKey(Located):
@@ -195,11 +203,26 @@ class ForeignKey(Located):
     position: int
     deferrable: bool = False
     deferred: bool = False
+    not_valid: bool = False
 
 
 TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey
 
 # --- tables ---------------------------------------------------------------------------------------------------------
+
+
+class LikeTable(Located):
+    """`LIKE table [{INCLUDING | EXCLUDING} part ...]` among the columns of a new table.
+
+    Attributes:
+        including: the parts to copy, in lower case.
+        ordinal: how many columns are written before it.
+    """
+
+    table: TableName
+    including: tuple[str, ...]
+    ordinal: int
+    position: int
 
 
 class CreateTable(Located):
@@ -214,6 +237,7 @@ class CreateTable(Located):
     constraints: tuple[TableConstraint, ...]
     position: int
     on_commit: OnCommit | None = None
+    likes: tuple[LikeTable, ...] = ()
 
 
 class DropTable(Located):
@@ -316,6 +340,20 @@ class AddConstraint(Located):
     position: int
 
 
+class ValidateConstraint(Located):
+    """`VALIDATE CONSTRAINT constraint`."""
+
+    constraint: Identifier
+    position: int
+
+
+class SetColumnOption(Located):
+    """`ALTER [COLUMN] column SET STATISTICS ...` and the like. They tune PostgreSQL's storage and have no effect."""
+
+    column: Identifier
+    position: int
+
+
 class DropConstraint(Located):
     """`DROP CONSTRAINT [IF EXISTS] constraint [CASCADE | RESTRICT]`."""
 
@@ -376,6 +414,8 @@ TableAlteration: TypeAlias = (
     | DropExpression
     | SetType
     | AddConstraint
+    | ValidateConstraint
+    | SetColumnOption
     | DropConstraint
     | RenameColumn
     | RenameConstraint
@@ -451,6 +491,7 @@ class CreateIndex(Located):
     where: StoredExpression | None
     position: int
     is_gin: bool = False
+    nulls_are_equal: bool = False
 
 
 class DropIndex(Located):

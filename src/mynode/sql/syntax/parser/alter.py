@@ -39,6 +39,7 @@ from mynode.sql.syntax.parser.tables import (
 )
 from mynode.sql.syntax.parser.types import parse_alter_type
 from mynode.sql.syntax.parser.views import parse_view_options
+from mynode.sql.syntax.tokens import INTEGER
 
 _LATER_ACTIONS: Final = (
     "cluster",
@@ -49,7 +50,6 @@ _LATER_ACTIONS: Final = (
     "replica",
     "reset",
     "set",
-    "validate",
 )
 """The first words of PostgreSQL's actions that are not supported yet."""
 
@@ -167,6 +167,15 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
         cursor.advance()
         skip_storage_parameters(cursor)
         return []
+    if cursor.symbol == "SET" and cursor.following.value in ("logged", "unlogged"):
+        cursor.advance()
+        cursor.advance()
+        return []
+    if cursor.token.value == "validate":
+        cursor.advance()
+        cursor.expect("CONSTRAINT")
+        name = cursor.name("a constraint name")
+        return [ast.ValidateConstraint(ast.Identifier(name.value, name.position), position)]
     if cursor.accept("ADD"):
         return [_parse_add(cursor, table, position)]
     if cursor.accept("DROP"):
@@ -206,11 +215,14 @@ def _parse_drop(cursor: Cursor, position: int) -> ast.DropColumn | ast.DropConst
 
 def _parse_alter_column(
     cursor: Cursor, position: int
-) -> ast.SetDefault | ast.SetNotNull | ast.SetType | ast.SetIdentity | ast.DropExpression:
+) -> ast.SetDefault | ast.SetNotNull | ast.SetType | ast.SetIdentity | ast.DropExpression | ast.SetColumnOption:
     """`column {SET | DROP} {DEFAULT ... | NOT NULL}`, `column [SET DATA] TYPE type ...`, `SetIdentity` or
     `DropExpression`.
     """
     column = parse_column(cursor)
+    if cursor.symbol in ("SET", "RESET") and cursor.following.value in ("(", "compression", "statistics", "storage"):
+        _skip_column_option(cursor)
+        return ast.SetColumnOption(column, position)
     if cursor.token.value == "type":
         return _parse_type_change(cursor, column, position)
     if cursor.accept("ADD"):
@@ -235,6 +247,18 @@ def _parse_alter_column(
     if not cursor.accept_words("NOT", "NULL"):
         raise cursor.error()
     return ast.SetNotNull(column, sets, position)
+
+
+def _skip_column_option(cursor: Cursor) -> None:
+    """`{SET | RESET} (option [= value], ...)`, or `SET {STATISTICS number | STORAGE kind | COMPRESSION method}`."""
+    cursor.advance()
+    if cursor.symbol == "(":
+        skip_storage_parameters(cursor, ("n_distinct", "n_distinct_inherited"))
+    elif cursor.advance().value == "statistics":
+        cursor.accept("-")
+        cursor.expect(INTEGER)
+    else:
+        cursor.word("a name")
 
 
 _IDENTITY_OPTIONS: Final = frozenset(

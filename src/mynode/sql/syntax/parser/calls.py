@@ -6,6 +6,7 @@ Some calls separate their arguments by words, such as `substring(text FROM 2 FOR
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import SqlSyntaxError
@@ -75,6 +76,9 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
         name = table.value if schema is None else qualified(schema.value, table.value)
         return ast.WholeRow(name, table.position)
     column = cursor.word("a column name")
+    if schema is not None and cursor.symbol == ".":  # The first part was a database. FROM checks its name.
+        cursor.advance()
+        return replace(parse_qualified_column(cursor, column, table), position=schema.position)
     if schema is not None:
         return ast.ColumnReference(qualified(schema.value, table.value), column.value, schema.position)
     if cursor.symbol == "(" and table.value in TYPE_SCHEMAS:

@@ -37,6 +37,12 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
         return parse_create_role(cursor, position)
     if cursor.token.value in ("global", "local", "temp", "temporary"):
         return _parse_create_temporary(cursor, position)
+    if cursor.symbol == "UNLOGGED":  # Every change goes through the log, which only makes the table safer.
+        cursor.advance()
+        if cursor.token.value == "sequence":
+            return parse_create_sequence(cursor, position)
+        if cursor.symbol != "TABLE":
+            raise cursor.error("TABLE")
     refuse(cursor, "CREATE")
     if cursor.accept("TABLE"):
         return parse_create_table(cursor, position)

@@ -19,7 +19,7 @@ from mynode.sql.syntax.parser.names import (
     skip_storage_parameters,
 )
 from mynode.sql.syntax.parser.order import parse_direction
-from mynode.sql.syntax.parser.tables import parse_stored_expression
+from mynode.sql.syntax.parser.tables import parse_nulls, parse_stored_expression
 from mynode.sql.syntax.tokens import IDENTIFIER
 
 _METHODS: Final = ("btree", "hash", "gin")
@@ -53,15 +53,15 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     if cursor.token.value == "include":
         cursor.advance()
         included = parse_columns(cursor)
-    if cursor.accept("NULLS") and not cursor.accept("DISTINCT"):
-        cursor.expect("NOT")
-        raise cursor.unsupported("NULLS NOT DISTINCT is")
+    nulls_are_equal = parse_nulls(cursor)
     if cursor.accept("WITH"):
         skip_storage_parameters(cursor)
     if cursor.token.value == "tablespace":
         raise cursor.unsupported("TABLESPACE of an index is")
     where = parse_stored_expression(cursor) if cursor.accept("WHERE") else None
-    return ast.CreateIndex(name, unique, if_not_exists, table, columns, included, where, position, method == "gin")
+    return ast.CreateIndex(
+        name, unique, if_not_exists, table, columns, included, where, position, method == "gin", nulls_are_equal
+    )
 
 
 def _parse_method(cursor: Cursor) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -47,15 +48,16 @@ def parse_names(cursor: Cursor) -> tuple[ast.Identifier, ...]:
 
 
 def parse_table(cursor: Cursor) -> ast.TableName:
-    """`name` or `schema.name`."""
+    """`[[database.]schema.]name`."""
     first = cursor.name("a table name")
     if cursor.symbol != ".":
         return ast.TableName(None, first.value, first.position)
     cursor.advance()
     second = cursor.word("a table name")
-    if cursor.symbol == ".":
-        raise cursor.unsupported("names with more than two parts are")
-    return ast.TableName(first.value, second.value, first.position)
+    if cursor.symbol != ".":
+        return ast.TableName(first.value, second.value, first.position)
+    cursor.advance()
+    return ast.TableName(second.value, cursor.word("a table name").value, first.position, first.value)
 
 
 def skip_only(cursor: Cursor) -> None:
@@ -90,12 +92,12 @@ _STORAGE_PARAMETERS: Final = frozenset(
 )
 
 
-def skip_storage_parameters(cursor: Cursor) -> None:
+def skip_storage_parameters(cursor: Cursor, known: Container[str] = _STORAGE_PARAMETERS) -> None:
     """`(name [= value], ...)`: options for PostgreSQL's storage, which have no effect here."""
     cursor.expect("(")
     while True:
         name = cursor.word("a storage parameter")
-        if name.value not in _STORAGE_PARAMETERS and not name.value.startswith(("autovacuum_", "vacuum_")):
+        if name.value not in known and not name.value.startswith(("autovacuum_", "vacuum_")):
             raise InvalidParameterValueError(f'unrecognized parameter "{name.value}"', position=name.position)
         if name.value == "oids" and cursor.following.value.lower() not in ("false", "off", "0"):
             raise cursor.unsupported("tables with oids are")

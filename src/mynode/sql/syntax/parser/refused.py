@@ -19,7 +19,6 @@ REFUSED: Final = {
     "CREATE RULE": ("rules are", "Use a view for queries, and change its underlying tables."),
     "CREATE MATERIALIZED": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
-    "CREATE UNLOGGED": ("unlogged tables are", "Use an ordinary table."),
     "CREATE FOREIGN": ("foreign tables are", "Copy the data with COPY."),
     "CREATE EXTENSION": (
         "extensions are",

@@ -81,9 +81,8 @@ def _parse_join(cursor: Cursor) -> ast.Join:
         cursor.close(1, tallest_before)
     if cursor.accept("USING"):
         using = parse_columns(cursor)
-        if cursor.symbol == "AS":
-            raise cursor.unsupported("join aliases are")
-        return ast.Join(kind, right, None, using, natural, position)
+        alias = parse_alias(cursor) if cursor.symbol == "AS" else None
+        return ast.Join(kind, right, None, using, natural, position, alias)
     cursor.expect("ON")
     return ast.Join(kind, right, parse_expression(cursor), (), natural, position)
 
@@ -106,8 +105,9 @@ def _as_table(cursor: Cursor, found: ast.Query | ast.TableReference, position: i
     """The query or joins in parentheses at `position`, with its alias."""
     if isinstance(found, ast.Query):
         return ast.DerivedTable(found, *_parse_alias(cursor), position)
-    if cursor.symbol == "AS" or cursor.at_name():
-        raise cursor.unsupported("join aliases are")
+    if isinstance(found, ast.JoinedTables) and (cursor.symbol == "AS" or cursor.at_name()):
+        alias, columns = _parse_alias(cursor)
+        return replace(found, alias=alias, columns=columns)
     return found
 
 

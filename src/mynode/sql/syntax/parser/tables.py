@@ -52,6 +52,7 @@ def parse_create_table(
         return _parse_filled_table(cursor, table, if_not_exists, (), position)
     columns: list[ast.ColumnDefinition] = []
     constraints: list[ast.TableConstraint] = []
+    likes: list[ast.LikeTable] = []
     refuse(cursor)  # PARTITION OF
     cursor.expect("(")
     if cursor.at_name() and cursor.following.symbol in (",", ")"):
@@ -60,9 +61,9 @@ def parse_create_table(
             raise cursor.error("AS", hint="Columns need types, except in CREATE TABLE ... AS.")
         return _parse_filled_table(cursor, table, if_not_exists, names, position)
     if cursor.symbol != ")":
-        _parse_element(cursor, table, columns, constraints)
+        _parse_element(cursor, table, columns, constraints, likes)
         while cursor.accept(","):
-            _parse_element(cursor, table, columns, constraints)
+            _parse_element(cursor, table, columns, constraints, likes)
     cursor.expect(")")
     if cursor.symbol == "WITH":
         cursor.advance()
@@ -75,7 +76,7 @@ def parse_create_table(
     unsupported = _LATER_OPTIONS.get(cursor.token.value.upper())
     if unsupported is not None:
         raise cursor.unsupported(unsupported)
-    return ast.CreateTable(table, if_not_exists, tuple(columns), tuple(constraints), position, on_commit)
+    return ast.CreateTable(table, if_not_exists, tuple(columns), tuple(constraints), position, on_commit, tuple(likes))
 
 
 def _parse_on_commit(cursor: Cursor, table: ast.TableName) -> ast.OnCommit | None:
@@ -117,14 +118,35 @@ def _parse_element(
     table: ast.TableName,
     columns: list[ast.ColumnDefinition],
     constraints: list[ast.TableConstraint],
+    likes: list[ast.LikeTable],
 ) -> None:
-    """A column or a constraint of the table, which is added to its list."""
+    """A column, a constraint or a LIKE of the table, which is added to its list."""
     if cursor.symbol == "LIKE":
-        raise cursor.unsupported("LIKE in CREATE TABLE is")
-    if cursor.symbol in CONSTRAINT_STARTS:
+        likes.append(_parse_like(cursor, len(columns)))
+    elif cursor.symbol in CONSTRAINT_STARTS:
         constraints.append(parse_table_constraint(cursor))
     else:
         columns.append(parse_column_definition(cursor, table, constraints))
+
+
+_PARTS: Final = (
+    *("comments", "compression", "constraints", "defaults", "generated", "identity", "indexes", "statistics"),
+    "storage",
+)
+
+
+def _parse_like(cursor: Cursor, ordinal: int) -> ast.LikeTable:
+    """`LIKE table [{INCLUDING | EXCLUDING} {part | ALL} ...]`."""
+    position = cursor.advance().position
+    table = parse_table(cursor)
+    including: set[str] = set()
+    while cursor.token.value in ("including", "excluding"):
+        change = including.update if cursor.advance().value == "including" else including.difference_update
+        if cursor.token.value not in ("all", *_PARTS):
+            raise cursor.error("ALL", *map(str.upper, _PARTS))
+        part = cursor.advance().value
+        change(_PARTS if part == "all" else (part,))
+    return ast.LikeTable(table, tuple(sorted(including)), ordinal, position)
 
 
 def parse_stored_expression(cursor: Cursor) -> ast.StoredExpression:
@@ -144,10 +166,10 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
     position = cursor.token.position
     constraint: ast.TableConstraint
     if cursor.accept_words("PRIMARY", "KEY"):
-        constraint = ast.PrimaryKey(name, parse_columns(cursor), position)
+        constraint = _parse_primary_key(cursor, name, parse_columns(cursor), position)
     elif cursor.accept("UNIQUE"):
-        _refuse_nulls(cursor)
-        constraint = ast.Unique(name, parse_columns(cursor), position, *_parse_modes(cursor))
+        nulls_are_equal = parse_nulls(cursor)
+        constraint = ast.Unique(name, parse_columns(cursor), position, *_parse_modes(cursor), nulls_are_equal)
     elif cursor.accept("CHECK"):
         constraint = ast.Check(name, _parse_condition(cursor), None, position)
     elif cursor.accept_words("FOREIGN", "KEY"):
@@ -157,6 +179,14 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
     else:
         raise cursor.error()
     _refuse_modes(cursor)
+    if cursor.symbol == "NOT" and cursor.following.value == "valid":
+        if not isinstance(constraint, ast.Check | ast.ForeignKey):
+            raise FeatureNotSupportedError(
+                "only checks and foreign keys can be NOT VALID", position=cursor.token.position
+            )
+        cursor.advance()
+        cursor.advance()
+        return replace(constraint, not_valid=True)
     return constraint
 
 
@@ -239,22 +269,32 @@ def _parse_action(cursor: Cursor) -> ast.ReferentialAction:
 
 
 def _refuse_modes(cursor: Cursor) -> None:
-    """Raise `FeatureNotSupportedError` for constraint modifiers that are not supported yet."""
+    """Raise `FeatureNotSupportedError` for DEFERRABLE after a constraint that cannot be deferred."""
     position = cursor.token.position
     word = cursor.following.symbol if cursor.symbol == "NOT" else cursor.symbol
     if word in ("DEFERRABLE", "INITIALLY") and any(_parse_modes(cursor)):
         raise FeatureNotSupportedError(
-            "DEFERRABLE is supported only for UNIQUE constraints and foreign keys",
-            position=position,
-            hint="Instead of a deferrable primary key, use NOT NULL UNIQUE DEFERRABLE.",
+            "only keys, UNIQUE constraints and foreign keys can be DEFERRABLE", position=position
         )
-    if cursor.symbol == "NOT" and cursor.following.value == "valid":
-        raise cursor.unsupported("NOT VALID is")
 
 
-def _refuse_nulls(cursor: Cursor) -> None:
-    if cursor.symbol == "NULLS":
-        raise cursor.unsupported("NULLS [NOT] DISTINCT is")
+def _parse_primary_key(
+    cursor: Cursor, name: str | None, columns: tuple[ast.Identifier, ...], position: int
+) -> ast.PrimaryKey | ast.Unique:
+    """The modes after a primary key."""
+    deferrable, deferred = _parse_modes(cursor)
+    if deferrable:
+        return ast.Unique(name, columns, position, deferrable, deferred, is_primary=True)
+    return ast.PrimaryKey(name, columns, position)
+
+
+def parse_nulls(cursor: Cursor) -> bool:
+    """`[NULLS [NOT] DISTINCT]`. Returns whether NULLs are equal."""
+    if not cursor.accept("NULLS"):
+        return False
+    are_equal = cursor.accept("NOT")
+    cursor.expect("DISTINCT")
+    return are_equal
 
 
 # --- columns --------------------------------------------------------------------------------------------------------
@@ -306,15 +346,18 @@ def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[
     position = cursor.token.position
     if cursor.accept("COLLATE"):
         column.collation = parse_collation(cursor)
+    elif cursor.token.value == "compression":
+        cursor.advance()
+        cursor.word("a compression method")
     elif cursor.accept_words("NOT", "NULL"):
         column.not_null = True
     elif cursor.accept("NULL"):
         column.nullable = True
     elif cursor.accept_words("PRIMARY", "KEY"):
-        constraints.append(ast.PrimaryKey(name, (column.name,), position))
+        constraints.append(_parse_primary_key(cursor, name, (column.name,), position))
     elif cursor.accept("UNIQUE"):
-        _refuse_nulls(cursor)
-        constraints.append(ast.Unique(name, (column.name,), position, *_parse_modes(cursor)))
+        nulls_are_equal = parse_nulls(cursor)
+        constraints.append(ast.Unique(name, (column.name,), position, *_parse_modes(cursor), nulls_are_equal))
     elif cursor.accept("CHECK"):
         constraints.append(ast.Check(name, _parse_condition(cursor), column.name.name, position))
     elif cursor.accept("REFERENCES"):

@@ -1,0 +1,129 @@
+"""`CREATE TABLE ... (LIKE source)`: takes columns, and whatever INCLUDING names, from a table or view.
+
+The columns and constraints become syntax trees, as if they were written out, so they get the usual checks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from mynode.base.invariant import unreachable
+from mynode.relation.roles import SELECT
+from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Table, new_table
+from mynode.sql.binding.index_expressions import column_names
+from mynode.sql.binding.names import TableNames, full_type_name
+from mynode.sql.catalog.definitions import default_of
+from mynode.sql.schema.constraint_names import default_names
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+
+
+def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTable:
+    """The statement with the columns and constraints that each LIKE stands for."""
+    columns, constraints = list(statement.columns), list(statement.constraints)
+    for like in reversed(statement.likes):
+        source = _source(like, tables)
+        columns[like.ordinal : like.ordinal] = [_definition(column, like) for column in source.columns]
+        constraints += _constraints(source, like)
+    return replace(statement, columns=tuple(columns), constraints=tuple(constraints))
+
+
+def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> Table:
+    """The new table with the parts that CREATE TABLE has no syntax for: plain indexes and comments."""
+    for like in statement.likes:
+        source = _source(like, tables)
+        for index in source.indexes if "indexes" in like.including else ():
+            if index.is_ready and not index.is_constraint:
+                table = replace(table, indexes=(*table.indexes, _copied(index, source, table, tables)))
+        if "comments" in like.including:
+            of_columns = {column.name: column.comment for column in source.columns}
+            of_checks = {check.name: check.comment for check in source.checks}
+            table = replace(
+                table,
+                columns=tuple(replace(each, comment=of_columns.get(each.name, each.comment)) for each in table.columns),
+                checks=tuple(replace(each, comment=of_checks.get(each.name, each.comment)) for each in table.checks),
+            )
+    return table
+
+
+def _source(like: ast.LikeTable, tables: TableNames) -> Table:
+    view = tables.view(like.table)
+    found = view or tables.find(like.table)
+    tables.need(SELECT, found)
+    if isinstance(found, Table):
+        return found
+    columns = tuple(Column(column.name, column.type, False, slot) for slot, column in enumerate(found.columns))
+    return new_table(found.name, columns, None, found.schema)
+
+
+def _definition(column: Column, like: ast.LikeTable) -> ast.ColumnDefinition:
+    is_identity = column.identity not in (None, Identity.SERIAL) and "identity" in like.including
+    return ast.ColumnDefinition(
+        column.name,
+        replace(_type_name(column), position=like.position),
+        column.not_null,
+        _stored(default_of(column) if column.identity else column.default) if "defaults" in like.including else None,
+        column.identity if is_identity else None,
+        _stored(column.generated) if "generated" in like.including else None,
+        like.position,
+        _options(column.sequence) if is_identity and column.sequence else None,
+        column.collation,
+    )
+
+
+def _type_name(column: Column) -> ast.TypeName:
+    single, text = column.type.element or column.type, column.type.name
+    if column.domain is not None:
+        text = full_type_name(column.domain.oid, column.domain.name)
+    elif single.labels:
+        text = full_type_name(single.oid, single.name) + "[]" * (single is not column.type)
+    cast = parse_stored_expression(f"NULL::{text}")
+    return cast.type if isinstance(cast, ast.Cast) else unreachable(f"{text} is a type")
+
+
+def _stored(text: str | None) -> ast.StoredExpression | None:
+    return None if text is None else ast.StoredExpression(parse_stored_expression(text), text)
+
+
+def _options(of: Sequence) -> ast.SequenceOptions:
+    words = ("increment", "minvalue", "maxvalue", "start", "cache")
+    numbers = zip(words, (of.increment, of.minimum, of.maximum, of.start, of.cache), strict=True)
+    return ast.SequenceOptions(numbers=tuple(numbers), cycles=of.cycles)
+
+
+def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstraint]:
+    """Checks keep their names. Keys get new ones, because a key's index needs a name that is free in the schema."""
+
+    def named(ordinals: Iterable[int]) -> tuple[ast.Identifier, ...]:
+        return tuple(ast.Identifier(source.columns[ordinal].name, like.position) for ordinal in ordinals)
+
+    for check in source.checks if "constraints" in like.including else ():
+        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition)
+        yield ast.Check(check.name, condition, None, like.position)
+    if "indexes" not in like.including:
+        return
+    if source.primary_key is not None:
+        yield ast.PrimaryKey(None, named(source.primary_key.columns), like.position)
+    for index in source.indexes:
+        if index.is_constraint:
+            columns = named(column.ordinal for column in index.columns)
+            modes = index.deferrable, index.deferred, index.nulls_are_equal, index.is_primary
+            yield ast.Unique(None, columns, like.position, *modes)
+
+
+def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> Index:
+    ordinals = {column.name: ordinal for ordinal, column in enumerate(table.columns)}
+
+    def moved(ordinal: int) -> int:
+        return ordinals[source.columns[ordinal].name]
+
+    names = default_names(table.name, column_names(source, index), "idx")
+    return replace(
+        index,
+        id=NO_ID,
+        name=next(name for name in names if table.index(name) is None and not tables.is_taken(table.schema, name)),
+        columns=tuple(key if key.expression else replace(key, ordinal=moved(key.ordinal)) for key in index.columns),
+        included=tuple(map(moved, index.included)),
+        comment=None,
+    )
