@@ -56,6 +56,8 @@ async def test_notifications_follow_their_transactions(nursery, autojump_clock):
         await run(first, "COMMIT")
         await run(second, "BEGIN READ ONLY", "SELECT pg_notify('a', NULL)", "NOTIFY a, 'z'", "COMMIT")
         assert await heard(listener) == ["a z", "B", "a y", "a", "a z"]
+        await run(first, "CREATE VIEW v AS SELECT pg_notify('a', 'view')::text", "TABLE v")
+        assert await heard(listener) == ["a view"]
         await run(first, "CREATE DATABASE other", "SET database = other", "NOTIFY a")
         assert await heard(listener) == []
         assert not any(list(node.newest_view.value.scan(NOTIFICATIONS, MACHINE)) for node in cluster.nodes.values())

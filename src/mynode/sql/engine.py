@@ -501,7 +501,8 @@ def _plan(
 
 
 def _calls_sequence(view: View) -> bool:
-    return "val" in view.query.lower() and calls_sequence(view.query, parse_stored_query(view.query))
+    lowered = view.query.lower()
+    return ("val" in lowered or "pg_notify" in lowered) and calls_sequence(view.query, parse_stored_query(view.query))
 
 
 def nested(
