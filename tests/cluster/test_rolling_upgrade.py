@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 import trio
 
-import mynode
 from mynode.base.ids import NodeId
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.launcher import node_command, node_environment
@@ -18,7 +17,7 @@ from mynode.testing.cluster import NodeProcess, open_node, real_cluster
 from mynode.trio import connect
 
 OLDER = "d7b95e6"
-REPOSITORY = Path(mynode.__file__).parents[2]
+REPOSITORY = Path(__file__).parents[2]
 
 pytestmark = [pytest.mark.cluster, pytest.mark.may_skip]
 

@@ -17,7 +17,7 @@ import mynode.config
 from mynode.config import NodeConfig
 from mynode.testing.database import running_node
 
-ROOT = Path(mynode.__file__).parents[2]
+ROOT = Path(__file__).parents[2]
 REFERENCE = ROOT / "docs" / "configuration.md"
 
 

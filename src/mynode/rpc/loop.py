@@ -19,6 +19,7 @@ import asyncio
 import math
 import selectors
 import sys
+from _asyncio import _get_running_loop, _set_running_loop  # trio-asyncio replaces one of those in `asyncio`
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextvars import Context
@@ -49,15 +50,11 @@ class Running:
 
     def __enter__(self) -> None:
         self._outer = _get_running_loop(), _tell_trio_asyncio(self._loop)
-        asyncio._set_running_loop(self._loop)
+        _set_running_loop(self._loop)
 
     def __exit__(self, *_: object) -> None:
-        asyncio._set_running_loop(self._outer[0])
+        _set_running_loop(self._outer[0])
         _tell_trio_asyncio(self._outer[1])
-
-
-_get_running_loop: Callable[[], asyncio.AbstractEventLoop | None] = sys.modules["_asyncio"]._get_running_loop
-"""The original function, even if trio-asyncio has replaced the one in `asyncio`."""
 
 
 def _tell_trio_asyncio(loop: object) -> object:
