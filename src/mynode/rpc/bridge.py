@@ -42,7 +42,7 @@ class _Bridge(TrioDrivenLoop):
     """
 
     def __init__(self, nursery: trio.Nursery) -> None:
-        super().__init__()
+        super().__init__(nursery)
         self.nursery = nursery
         self.token = trio.lowlevel.current_trio_token()
         self.trio_tasks: set[_TrioTask[Any]] = set()

@@ -1,11 +1,11 @@
 """An asyncio event loop that Trio drives, so that grpclib runs in the node's one thread.
 
 It is the standard library's selector loop, with its transports, TLS and timers, but it never blocks. Trio waits for it,
-and runs one iteration whenever it has work:
+and runs its callbacks whenever it has work:
 
 | work                   | how Trio notices                                                        |
 |------------------------|-------------------------------------------------------------------------|
-| a socket is ready      | the selector (epoll or kqueue) is itself a descriptor, and is readable  |
+| a socket is ready      | the loop's selector has a Trio task that waits for it                   |
 | a callback or a timer  | `call_soon` and `call_at` move the deadline of a sleeping task          |
 
 The loop is asyncio's "running loop" only while its own code runs. Nothing global is set or patched, so the program
@@ -23,21 +23,69 @@ from _asyncio import _get_running_loop, _set_running_loop  # trio-asyncio replac
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextvars import Context
-from typing import TypeVarTuple
+from typing import Any, Final, TypeVarTuple
 
 import trio
 
-from mynode.base.forks import keep_from_children
-
 Ts = TypeVarTuple("Ts")
 
+_WAITS: Final = {selectors.EVENT_READ: trio.lowlevel.wait_readable, selectors.EVENT_WRITE: trio.lowlevel.wait_writable}
 
-class _PollingSelector(selectors.DefaultSelector):
+
+class _TrioSelector(selectors.SelectSelector):
+    """Has a Trio task for each registered event, which runs the loop's callback for it; `select` finds nothing.
+
+    Reporting the event to the loop instead would cost a whole iteration for each read.
+    """
+
+    def __init__(self, nursery: trio.Nursery, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__()
+        self._nursery = nursery
+        self._loop = loop
+        self._keys: dict[int, selectors.SelectorKey] = {}
+        self._scopes: dict[int, list[trio.CancelScope]] = {}
+
+    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        key = super().register(fileobj, events, data)
+        self._keys[key.fd] = key
+        scopes = self._scopes[key.fd] = []
+        for event in _WAITS:
+            if events & event:
+                scopes.append(trio.CancelScope(shield=True))
+                self._nursery.start_soon(self._watch, key.fd, event, scopes[-1])
+        return key
+
+    def unregister(self, fileobj: Any) -> selectors.SelectorKey:
+        """Trio forgets the descriptor at once, so the caller may close it."""
+        key = super().unregister(fileobj)
+        del self._keys[key.fd]
+        for scope in self._scopes.pop(key.fd):
+            scope.cancel()
+        return key
+
+    def modify(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        self.unregister(fileobj)
+        return self.register(fileobj, events, data)
+
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        return super().select(0)
+        return []
 
-    def fileno(self) -> int:
-        return -1 if self.get_map() is None else super().fileno()
+    def close(self) -> None:
+        for descriptor in list(self._scopes):
+            self.unregister(descriptor)
+        super().close()
+
+    # Ctrl-C must not interrupt asyncio within a callback; Trio raises it in the program's main task instead.
+    @trio.lowlevel.enable_ki_protection
+    async def _watch(self, descriptor: int, event: int, scope: trio.CancelScope) -> None:
+        wait, running = _WAITS[event], Running(self._loop)
+        with scope:
+            while not scope.cancel_called:
+                await wait(descriptor)
+                if not scope.cancel_called:
+                    reader, writer = self._keys[descriptor].data
+                    with running:
+                        (reader if event == selectors.EVENT_READ else writer)._run()
 
 
 class Running:
@@ -76,21 +124,26 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
     _transports: Mapping[int, asyncio.Transport]
     _run_once: Callable[[], None]
 
-    def __init__(self) -> None:
+    def __init__(self, nursery: trio.Nursery) -> None:
+        """The tasks that wait for sockets run in `nursery`, shielded, until the loop is closed."""
         self._clock = trio.lowlevel.current_clock()
         self._sleep = trio.CancelScope()
-        self._sockets = _PollingSelector()
         self._is_driven = False
-        keep_from_children(self._sockets)
-        super().__init__(self._sockets)
+        super().__init__(_TrioSelector(nursery, self))
 
+    @trio.lowlevel.enable_ki_protection
     async def drive(self) -> None:
-        """Run callbacks until cancelled."""
+        """Run callbacks and timers until cancelled."""
         self._is_driven = True
         try:
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(self._serve_sockets)
-                nursery.start_soon(self._serve_callbacks)
+            while True:
+                if self._ready:
+                    await trio.lowlevel.checkpoint()
+                else:
+                    with trio.move_on_at(self._scheduled[0].when() if self._scheduled else math.inf) as self._sleep:
+                        await trio.sleep_forever()
+                with Running(self):
+                    self._run_once()
         finally:
             self._is_driven = False
 
@@ -109,26 +162,6 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
     async def _run_out_of_callbacks(self) -> None:
         while self._ready:  # noqa: ASYNC110 - it gives the other callbacks their turns
             await asyncio.sleep(0)
-
-    # Ctrl-C must not interrupt asyncio within a callback; Trio raises it in the program's main task instead.
-    @trio.lowlevel.enable_ki_protection
-    async def _serve_sockets(self) -> None:
-        descriptor = self._sockets.fileno()
-        while True:
-            await trio.lowlevel.wait_readable(descriptor)
-            with Running(self):
-                self._run_once()
-
-    @trio.lowlevel.enable_ki_protection
-    async def _serve_callbacks(self) -> None:
-        while True:
-            if self._ready:
-                await trio.lowlevel.checkpoint()
-            else:
-                with trio.move_on_at(self._scheduled[0].when() if self._scheduled else math.inf) as self._sleep:
-                    await trio.sleep_forever()
-            with Running(self):
-                self._run_once()
 
     # --- what differs from the base class ----------------------------------------------------------------------------
 
