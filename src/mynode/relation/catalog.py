@@ -570,7 +570,8 @@ def with_owner(transaction: Transaction, new: Owned) -> Owned:
         return new
     kind, schema = ("n", None) if isinstance(new, Schema) else ("r", new.schema)
     kind = "S" if isinstance(new, Sequence) else "f" if isinstance(new, Routine) else kind
-    grants = new.grants
+    is_replaced = kind == "f" and (owner.id, kind) in {each[:2] for each in _default_grants(transaction, None)}
+    grants = () if is_replaced else new.grants
     for default in _default_grants(transaction, schema):
         if (default.creator, default.kind) == (owner.id, kind):
             for grant in default.grants:

@@ -89,7 +89,8 @@ def move_old_defaults(transaction: Transaction) -> None:
             places: list[Schema | Database] = [catalog.here, *catalog.schemas.values()]
             for place in places:
                 if old := old_defaults(known, place.name if isinstance(place, Schema) else None):
-                    put_object(transaction, replace(place, default_grants=(*place.default_grants, *old)))
+                    merged = {(each.creator, each.kind): each for each in (*place.default_grants, *old)}
+                    put_object(transaction, replace(place, default_grants=tuple(merged.values())))
     finally:
         transaction.database = here
 

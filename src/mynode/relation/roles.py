@@ -79,7 +79,8 @@ class Membership(NamedTuple):
 class DefaultGrants(NamedTuple):
     """Privileges on the objects that a role will create in a schema or a database; see ALTER DEFAULT PRIVILEGES.
 
-    `kind` is as in `pg_default_acl`: `r` for tables and views, `S` for sequences, `n` for schemas.
+    `kind` is as in `pg_default_acl`: `r` for tables and views, `S` for sequences, `n` for schemas, `f` for
+    routines. A database's entry for routines replaces the usual grant to everybody; all others add to it.
     """
 
     creator: int

@@ -36,6 +36,7 @@ from mynode.session.api import ColumnInfo, Row, TransactionStatus
 from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
 from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.types import Value
@@ -230,6 +231,11 @@ class Incoming:
         try:
             for fields in self._reader.rows():
                 self._dates.look_at(fields, self._reader.line)
+                if self._is_file and self.warning is None and len(fields) > 1 and not any(fields):
+                    self.warning = (
+                        f"line {self._reader.line} has only empty fields, and was read as a row. "
+                        f"To leave such rows out, add WHERE {quoted(self._names[0])} IS NOT NULL."
+                    )
                 rows.append(fields)
                 lines.append(self._reader.line)
         except SqlError as error:

@@ -33,6 +33,7 @@ from mynode.relation.roles import (
     with_grant,
     without_grant,
 )
+from mynode.relation.routines import USUAL_GRANTS
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, use_types
@@ -78,6 +79,11 @@ def change_access(statement: ast.AccessChange) -> Execute:
         return _AccessChange(context).run(statement)
 
     return without_rows(run)
+
+
+def _replaces_usual(default: DefaultGrants, place: Schema | Database) -> bool:
+    """Whether the entry matters even without grants; see `DefaultGrants`."""
+    return default.kind == "f" and isinstance(place, Database)
 
 
 def _without(grants: tuple[Grant, ...], roles: set[int]) -> tuple[Grant, ...]:
@@ -175,13 +181,14 @@ class _AccessChange:
             raise InvalidGrantError("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
         creators = [self._member(name) for name in statement.creators] or [self._me]
         for place in places or [self._catalog.here]:
-            defaults: dict[tuple[int, str], tuple[Grant, ...]] = {}
-            for each in place.default_grants:
-                defaults[each.creator, each.kind] = (*defaults.get((each.creator, each.kind), ()), *each.grants)
+            usual = USUAL_GRANTS if kind == "f" and isinstance(place, Database) else ()
+            defaults = {(each.creator, each.kind): each for each in place.default_grants}
             for creator in creators:
-                defaults[creator.id, kind] = change(defaults.get((creator.id, kind), ()))
-            kept = tuple(DefaultGrants(*target, grants) for target, grants in defaults.items() if grants)
-            self._put(replace(place, default_grants=kept))
+                before = defaults.pop((creator.id, kind), None)
+                grants = change(usual if before is None else before.grants)
+                if grants != usual:
+                    defaults[creator.id, kind] = DefaultGrants(creator.id, kind, grants)
+            self._put(replace(place, default_grants=tuple(defaults.values())))
 
     # --- owners -------------------------------------------------------------------------------------------------------
 
@@ -243,7 +250,11 @@ class _AccessChange:
             changed = replace(on, grants=_without(on.grants, ids))
             if isinstance(changed, Schema | Database):
                 defaults = [each._replace(grants=_without(each.grants, ids)) for each in changed.default_grants]
-                kept = tuple(each for each in defaults if each.grants and each.creator not in ids)
+                kept = tuple(
+                    each
+                    for each in defaults
+                    if (each.grants or _replaces_usual(each, changed)) and each.creator not in ids
+                )
                 changed = replace(changed, default_grants=kept)
             if changed != on:
                 self._put(changed)
