@@ -38,9 +38,9 @@ COPY "A tree" FROM stdin CSV;
 EXPORTED = r"""SET search_path = public;
 CREATE SCHEMA far;
 CREATE TYPE far.mood AS ENUM ('it''s fine', 'bad');
-CREATE DOMAIN far.age AS integer DEFAULT 1 NOT NULL CONSTRAINT born CHECK ((VALUE > 0));
 CREATE SEQUENCE far.city_id_seq AS integer START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647;
 CREATE SEQUENCE far.down AS bigint START -1 INCREMENT -2 MINVALUE -9 MAXVALUE -1 CYCLE;
+CREATE DOMAIN far.age AS integer DEFAULT 1 NOT NULL CONSTRAINT born CHECK ((VALUE > 0));
 CREATE TABLE city (
     id integer GENERATED ALWAYS AS IDENTITY
         (SEQUENCE NAME city_id_seq START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647) NOT NULL,
@@ -51,7 +51,7 @@ CREATE TABLE city (
 );
 CREATE TABLE "A tree" (
     city integer NOT NULL,
-    kinds text[] DEFAULT '{oak}',
+    kinds text[] DEFAULT '{oak}'::text[],
     at date
 );
 CREATE TABLE far.city (
@@ -84,8 +84,12 @@ ALTER SEQUENCE far.city_id_seq OWNED BY far.city.id;
 SELECT setval('far.city_id_seq', 1, true);
 SELECT setval('far.down', -1, false);
 ALTER TABLE "A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city) REFERENCES city(id) ON DELETE CASCADE;
-CREATE VIEW z_view AS SELECT city.id, city.name FROM city WHERE id > 1;
-CREATE VIEW a_view AS SELECT name FROM z_view;
+CREATE VIEW z_view AS SELECT city.id,
+    city.name
+   FROM city
+  WHERE (city.id > 1);
+CREATE VIEW a_view AS SELECT z_view.name
+   FROM z_view;
 """
 
 
