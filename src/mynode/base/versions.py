@@ -24,5 +24,4 @@ FORMAT: Final = 3
 """The newest format that this program reads and writes."""
 PARTS_FORMAT: Final = 2
 LOCKS_FORMAT: Final = 3
-SIGNALS_FORMAT: Final = 3
 SERVER_VERSION: Final = f"{POSTGRESQL_VERSION} (MyNode {__version__})"
