@@ -654,3 +654,18 @@ async def test_the_user_and_its_power_are_reported_when_they_change(url: str) ->
                 assert [*map(connection.info.parameter_status, ("session_authorization", "is_superuser"))] == expected
 
     await in_thread(work)
+
+
+async def test_a_session_sees_its_prepared_statements_and_cursors(url: str) -> None:
+    def work() -> None:
+        with psycopg.connect(url) as connection:
+            connection.execute("SELECT %s", (1,), prepare=True)
+            connection.execute("PREPARE p (date) AS SELECT $1; DECLARE c CURSOR WITH HOLD FOR SELECT 1")
+            listed = connection.execute("SELECT statement, parameter_types, from_sql FROM pg_prepared_statements")
+            assert listed.fetchall() == [
+                ("SELECT $1", ["smallint"], False),
+                ("PREPARE p (date) AS SELECT $1", ["date"], True),
+            ]
+            assert connection.execute("SELECT name, is_holdable FROM pg_cursors").fetchall() == [("c", True)]
+
+    await in_thread(work)

@@ -13,7 +13,14 @@ from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import SessionId
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.relation.roles import SUPERUSER
-from mynode.session.api import ErrorInfo, KnownMembers, SessionRequest, StatementReply, StatementRequest
+from mynode.session.api import (
+    DriverStatements,
+    ErrorInfo,
+    KnownMembers,
+    SessionRequest,
+    StatementReply,
+    StatementRequest,
+)
 from mynode.session.signals import Signal, size_of
 
 REFUSALS: Final = 1_024
@@ -86,6 +93,7 @@ class FrontConnection:
         self._members: KnownMembers | None = None
         self._closed = False
         self.client_host = ""
+        self.driver_statements: DriverStatements = tuple
         self.pid = 0
         self.on_signal: Callable[[Signal], None] | None = None
         self._signals: list[tuple[SessionId, Signal]] = []

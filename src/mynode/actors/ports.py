@@ -22,7 +22,7 @@ from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
-from mynode.session.api import KnownMembers, SessionRequest, StatementReply
+from mynode.session.api import DriverStatements, KnownMembers, SessionRequest, StatementReply
 from mynode.session.batch_messages import BatchMessage
 from mynode.session.signals import Signal
 from mynode.transactions.lock_messages import LockMessage
@@ -43,6 +43,9 @@ class ClientConnection(Protocol):
 
     client_host: str
     """The client's IP address, for `pg_stat_activity`. Set it before the first request."""
+
+    driver_statements: DriverStatements
+    """For `pg_prepared_statements`. Set it before the first request."""
 
     pid: int
     """The process id of its newest session."""

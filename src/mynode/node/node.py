@@ -408,6 +408,7 @@ class Node:
             user_id=connection.user_id,
         )
         connection.pid = session.standing.number
+        session.standing.backend.driver_statements = connection.driver_statements
         send = partial(connection.signal, session_id)
         session.standing.backend.attach(send, connection.client_host, self.clock.now())
         return OpenSession(

@@ -97,6 +97,7 @@ class PostgresConnection:
         self._new_bytes = 0
         self._has_signals = False
         """Whether the session has ever sent a signal. Most never do."""
+        session.driver_statements = self._listed
         session.follow_signals(wake=self._on_signal, stop=exchange.stop)
 
     async def serve(self) -> None:
@@ -253,6 +254,13 @@ class PostgresConnection:
         self._statements[name] = statement
         self._keep(statement)
         self._exchange.replies += replies.PARSED
+
+    def _listed(self) -> list[tuple[str, str, tuple[int, ...]]]:
+        return [
+            (name, each.sql, each.description[0])
+            for name, each in self._statements.items()
+            if name and each.description
+        ]
 
     def _statement(self, name: str) -> Statement:
         found = self._statements.get(name)

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -32,6 +32,7 @@ from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
     CancelRequest,
     ColumnInfo,
+    DriverStatements,
     ErrorInfo,
     Portal,
     Row,
@@ -105,6 +106,8 @@ class PostgresSession:
         self._wake: Callable[[], None] = lambda: None
         self._stop = self._wake
         self._connection.on_signal, self._connection.client_host = self._on_signal, client_host
+        self.driver_statements: DriverStatements = tuple
+        self._connection.driver_statements = self._list_statements
         self.is_listening = False
         self.ended: ErrorInfo | None = None
         """Why the node wants the connection closed."""
@@ -147,6 +150,9 @@ class PostgresSession:
         self._wake, self._stop = wake, stop
         if self.ended is not None:
             stop()
+
+    def _list_statements(self) -> Iterable[tuple[str, str, tuple[int, ...]]]:
+        return self.driver_statements()
 
     def _on_signal(self, signal: Signal) -> None:
         self.ended = self.ended or signal.ended

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import IntEnum
 from typing import Final, TypeAlias
 
@@ -81,6 +81,9 @@ class StatementRequest(Frozen):
     known_columns: tuple[ColumnInfo, ...] = ()
     at_start: bool = False
 
+
+DriverStatements: TypeAlias = Callable[[], Iterable[tuple[str, str, tuple[int, ...]]]]
+"""Lists the statements that a driver has prepared in PostgreSQL's protocol: name, text and oids of parameters."""
 
 RESULT_CHANGED: Final = "cached plan must not change result type"
 

@@ -13,7 +13,7 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.notifications import Channel, Notification, notify
-from mynode.session.api import TransactionStatus
+from mynode.session.api import DriverStatements, TransactionStatus
 from mynode.session.listeners import Listener, Listeners, SendSignal
 from mynode.session.signals import Signal
 from mynode.session.statistics import Statistics
@@ -126,6 +126,7 @@ class Backend:
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client_host = ""
+        self.driver_statements: DriverStatements = tuple
 
     def attach(self, send: SendSignal, client_host: str, now: datetime) -> None:
         """The session begins, for this client."""

@@ -12,7 +12,7 @@ out of memory.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
 from typing import Final
@@ -223,6 +223,10 @@ class Cursors:
 
     def __len__(self) -> int:
         return len(self._by_name)
+
+    def items(self) -> Iterable[tuple[str, Cursor]]:
+        """The open cursors with their names."""
+        return self._by_name.items()
 
     def __contains__(self, name: str) -> bool:
         return name in self._by_name

@@ -43,6 +43,7 @@ from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_ident
 from mynode.session.api import TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
+from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
@@ -63,6 +64,7 @@ from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
+from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles
@@ -432,8 +434,12 @@ class Standing:
         """The columns and rows of `pg_settings`."""
         return DESCRIBED, [described(name, self.get(name), self.state.settings) for name in sorted(SETTINGS)]
 
-    def statement_rows(self) -> tuple[str, list[Row]]:
-        """See `Standings.statement_rows`."""
+    def statement_rows(self, table: str) -> tuple[str, list[Row]]:
+        """See `SessionSettings.statement_rows`."""
+        if table == CURSORS_TABLE:
+            return cursor_rows(self.cursors)
+        if table == PREPARED_TABLE:
+            return prepared_rows(self.state.prepared, self.backend.driver_statements())
         return self._others.statement_rows()
 
     def restore(self, encoded: bytes) -> None:

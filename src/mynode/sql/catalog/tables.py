@@ -41,8 +41,12 @@ from mynode.values.types import Row, Value
 
 STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
+CURSORS_TABLE: Final = "pg_catalog.pg_cursors"
+PREPARED_TABLE: Final = "pg_catalog.pg_prepared_statements"
 _ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
-LIVE_TABLES: Final = frozenset((_ZONES_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity"))
+LIVE_TABLES: Final = frozenset(
+    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity")
+)
 """The tables whose rows come from the running node, not from the catalog."""
 FILLINGS: Final = {
     **INFORMATION_TABLES,
@@ -128,7 +132,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> lis
     if name == SETTINGS_TABLE:
         columns, rows = settings.listed()
     else:
-        columns, rows = settings.statement_rows()
+        columns, rows = settings.statement_rows(name)
     return list(completed(name, columns, rows))
 
 

@@ -58,8 +58,8 @@ class SessionSettings(Protocol):
     def listed(self) -> tuple[str, list[Row]]:
         """The names of the columns, and the rows, of `pg_settings`."""
 
-    def statement_rows(self) -> tuple[str, list[Row]]:
-        """The names of the columns, and the rows, of `pg_stat_statements`."""
+    def statement_rows(self, table: str) -> tuple[str, list[Row]]:
+        """The names of the columns, and the rows, of `pg_stat_statements`, `pg_prepared_statements` or `pg_cursors`."""
 
 
 class _Context(CatalogContext, Protocol):
