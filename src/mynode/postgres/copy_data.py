@@ -475,20 +475,21 @@ class CopyWriter:
     def _first(self, names: list[bytes]) -> bytes:
         if self._is_binary:
             return _HEADER.pack(_SIGNATURE, 0, 0)
-        return b"" if self._options.header is ast.CopyHeader.NONE else self.row(names)
+        return b"" if self._options.header is ast.CopyHeader.NONE else self.row(names, is_header=True)
 
     @property
     def last(self) -> bytes:
         """The data after the rows."""
         return _END if self._is_binary else b""
 
-    def row(self, values: Sequence[bytes | None]) -> bytes:
-        """The data of one row."""
+    def row(self, values: Sequence[bytes | None], *, is_header: bool = False) -> bytes:
+        """The data of one row. FORCE_QUOTE does not apply to the header."""
         if self._is_binary:
             parts = [_LENGTH.pack(-1) if value is None else _LENGTH.pack(len(value)) + value for value in values]
             return _COUNT.pack(len(values)) + b"".join(parts)
         written = self._in_csv if self._options.format is ast.CopyFormat.CSV else self._in_text
-        line = self._delimiter.join([written(index, value) for index, value in enumerate(values)]) + b"\n"
+        numbered = enumerate(values, -len(values) if is_header else 0)
+        line = self._delimiter.join([written(index, value) for index, value in numbered]) + b"\n"
         try:
             return line if self._options.encoding == "utf-8" else line.decode().encode(self._options.encoding)
         except UnicodeEncodeError as error:

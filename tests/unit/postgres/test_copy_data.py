@@ -132,3 +132,8 @@ def test_bytes_that_are_no_text_are_refused() -> None:
 def test_broken_binary_data_is_refused(data: bytes) -> None:
     with pytest.raises(BadCopyFileFormatError):
         read(reader_for(options("BINARY"), COLUMNS), data)
+
+
+def test_force_quote_leaves_the_header_alone() -> None:
+    writer = CopyWriter(parse("COPY t TO STDOUT (FORMAT csv, HEADER, FORCE_QUOTE *)").options, ["a", "b"])
+    assert writer.first + writer.row([b"1", None]) == b'a,b\n"1",\n'
