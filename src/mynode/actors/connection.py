@@ -36,6 +36,9 @@ class Connection(Protocol):
     client_host: str
     """The client's IP address, or empty."""
 
+    driver_statements: DriverStatements
+    """For `pg_prepared_statements`."""
+
     pid: int
     """The process id of its newest session."""
 
