@@ -13,6 +13,7 @@ from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
 from mynode.testing.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
+NEXTVAL = "SELECT nextval('t_id_seq')"
 
 
 async def started(nursery):
@@ -102,12 +103,12 @@ async def test_nodes_draw_their_own_blocks_until_all_are_upgraded(nursery, autoj
     cluster, _, clients = await started(nursery)
     for node in cluster.nodes.values():
         node.errands.is_available = lambda: False
-    assert [await value(client, INSERT) for client in clients * 2] == [1, 33, 65, 2, 34, 66]
+    assert [await value(client, NEXTVAL) for client in clients * 2] == [1, 33, 65, 2, 34, 66]
     await clients[1].execute("SELECT setval('t_id_seq', 200)")
-    assert [await value(client, INSERT) for client in clients] == [201, 233, 265]
+    assert [await value(client, NEXTVAL) for client in clients] == [201, 233, 265]
     for node in cluster.nodes.values():
         node.errands.is_available = lambda: True
-    assert [await value(client, INSERT) for client in clients] == [297, 298, 299]
+    assert [await value(client, NEXTVAL) for client in clients] == [297, 298, 299]
 
 
 def test_errands_between_nodes_are_checked():
