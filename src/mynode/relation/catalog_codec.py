@@ -30,9 +30,8 @@ default there are no grants, but everybody may use `public` and connect to datab
 columns can have a comment. Primary keys and indexes can also have a constraint_comment. Tables and views can
 have triggers (`routines`). Schemas and databases can have default_grants (creator, kind, grants).
 
-Checks and foreign keys can have not_valid, and indexes nulls_are_equal and primary (default: false). These are written
-only once all nodes know them (`base.versions`). The options of a view are a comment before its query, because older
-nodes keep only the fields that they know.
+Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
+These fields are written only once all nodes know them (`base.versions`).
 """
 
 from __future__ import annotations
@@ -137,9 +136,11 @@ def encode_view(view: View) -> bytes:
         "format": _FORMAT,
         "name": view.name,
         "columns": [(column.name, _encode_type(column.type)) for column in view.columns],
-        "query": f"/* {' '.join(view.options)} */{view.query}" if view.options else view.query,
+        "query": view.query,
         "uses": [(use.written, use.table, use.columns) for use in view.uses],
     }
+    if view.options:
+        fields["options"] = view.options
     if view.schema != PUBLIC:
         fields["schema"] = view.schema
     if view.triggers:
@@ -171,13 +172,10 @@ def _decode(record: bytes) -> Table | View | Sequence:
     if "query" in fields:
         columns = tuple(ViewColumn(name, _decode_type(type_)) for name, type_ in fields["columns"])
         uses = tuple(ViewUse(*use) for use in fields["uses"])
-        options, _, query = (
-            fields["query"][2:].partition("*/") if fields["query"].startswith("/*") else ("", "", fields["query"])
-        )
         return View(
-            *(fields["name"], columns, query, uses, fields.get("comment"), fields.get("schema", PUBLIC)),
+            *(fields["name"], columns, fields["query"], uses, fields.get("comment"), fields.get("schema", PUBLIC)),
             **_decode_access(fields),
-            options=tuple(options.split()),
+            options=fields.get("options", ()),
             triggers=decode_triggers(fields.get("triggers")),
         )
     return _decode_table(fields)

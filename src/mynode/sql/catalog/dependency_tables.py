@@ -132,9 +132,9 @@ def _needed_by_view(view: View, objects: CatalogObjects) -> Iterator[Row]:
     for key in sorted({use.table for use in view.uses}):
         oid, table = objects.oid_of(key), catalog.tables.get(key)
         columns = enumerate(() if table is None else table.columns, 1)
-        numbers = [number for number, column in columns if (key, column.slot) in bound.columns]
+        numbers = [number for number, column in columns if bound and (key, column.slot) in bound.columns]
         yield from ((CLASS_OID, oid, number, _NORMAL) for number in numbers or (0,))
-        if table is not None and table.primary_key is not None and oid in bound.notes.keys:
+        if table is not None and table.primary_key is not None and bound and oid in bound.notes.keys:
             yield CONSTRAINT_OID, objects.constraint_oid(table, table.primary_key.name), 0, _NORMAL
 
 

@@ -144,7 +144,7 @@ def _generation_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _view_column_rows(catalog: Catalog) -> Iterator[Row]:
     for name, view in sorted(catalog.views.items()):
-        used = bound_view(view, catalog).columns
+        used = bound.columns if (bound := bound_view(view, catalog)) else frozenset()
         for key in sorted({use.table for use in view.uses} & catalog.tables.keys()):
             columns = [column for column in catalog.tables[key].columns if (key, column.slot) in used]
             yield from ((*_of(catalog, name), *_of(catalog, key), column.name) for column in columns)

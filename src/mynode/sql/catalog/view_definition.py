@@ -19,6 +19,7 @@ from itertools import chain, count
 from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
+from mynode.base.sql_errors import UndefinedTableError, UndefinedTypeError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key
 from mynode.relation.schema import View
@@ -57,14 +58,23 @@ def use_view_binder(bind: BindView) -> None:
     _binders[:] = [bind]
 
 
-def bound_view(view: View, catalog: Catalog) -> BoundView:
-    """The meaning of a view's query in this catalog."""
-    return _binders[0](view, catalog)
+def bound_view(view: View, catalog: Catalog) -> BoundView | None:
+    """The meaning of a view's query in this catalog.
+
+    None if it has none in this session: older versions stored some names without their schemas. One such view must not
+    make the system tables unreadable.
+    """
+    try:
+        return _binders[0](view, catalog)
+    except (UndefinedTableError, UndefinedTypeError):
+        return None
 
 
 def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> str:
     """The view's query, as `pg_get_viewdef` returns it in the current session."""
     bound = bound_view(view, catalog)
+    if bound is None:
+        return f" {view.query};"
     printer = _QueryPrinter(view, bound, pretty=pretty)
     return f"{laid_out(printer.whole(bound.tree, [column.name for column in view.columns], is_visible=True))};"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
@@ -62,28 +63,42 @@ def when_settled(execute: Execute) -> Execute:
 
 def when_upgraded(execute: Execute, node: plan.SchemaPlan) -> Execute:
     """Wrap a schema change so that it raises `OperationRefusedError` while a node could not read what it stores."""
-    parts: list[Check | ForeignKey | Index | None] = []
-    match node:
-        case plan.CreateTable(table):
-            parts += table.indexes
-        case plan.CreateIndex(_, draft):
-            parts.append(draft)
-        case plan.AlterTable(alteration=plan.Alteration() as after):
-            parts += (*after.table.checks, *after.table.foreign_keys, *after.indexes)
-    if not any(
-        each.nulls_are_equal or each.is_primary if isinstance(each, Index) else each.not_valid for each in parts if each
-    ):
+    feature = next(_new_features(node), None)
+    if feature is None:
         return execute
 
     def run(context: ExecutionContext) -> Execution:
         if not context.numbers.all_upgraded():
             raise OperationRefusedError(
-                "NOT VALID, NULLS NOT DISTINCT and deferrable primary keys need a newer version of MyNode on all nodes",
-                hint="Upgrade the other nodes first.",
+                f"{feature} needs a newer version of MyNode on all nodes", hint="Upgrade the other nodes first."
             )
         return execute(context)
 
     return run
+
+
+def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
+    """What the plan stores in fields that are new in format 3."""
+    parts: tuple[object, ...] = ()
+    match node:
+        case plan.CreateTable(table):
+            parts = table.indexes
+        case plan.CreateIndex(_, part) | plan.CreateView(part):
+            parts = (part,)
+        case plan.Move():
+            parts = node.after
+        case plan.AlterTable(alteration=plan.Alteration() as after):
+            parts = (*after.table.checks, *after.table.foreign_keys, *after.indexes)
+    for each in parts:
+        match each:
+            case Index(nulls_are_equal=True):
+                yield "NULLS NOT DISTINCT"
+            case Index(is_primary=True):
+                yield "a deferrable primary key"
+            case Check(not_valid=True) | ForeignKey(not_valid=True):
+                yield "NOT VALID"
+            case View(options=(_, *_)):
+                yield "a view with options"
 
 
 def change_catalog(node: plan.CatalogChange) -> Execute:

@@ -101,7 +101,8 @@ def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, s
 def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
     owner, ids = definition.owner, ColumnIds()
     if isinstance(owner, View):
-        return {each.id for each in bound_view(owner, catalog).notes.routines.values()}
+        bound = bound_view(owner, catalog)
+        return set() if bound is None else {each.id for each in bound.notes.routines.values()}
     if isinstance(owner, Table):
         columns = ids.of_table(owner, owner.name)
     else:
