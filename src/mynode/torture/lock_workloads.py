@@ -23,7 +23,7 @@ from mynode.torture.workloads import Keys, Lists, OnCall, Plan, Workload, list_t
 
 _MIXED: Final = (*(Level.READ_COMMITTED,) * 3, Level.REPEATABLE_READ, Level.SERIALIZABLE)
 """Locks bind all levels, so all of them work on the same rows."""
-_PAUSES_MS: Final = (*(0,) * 8, 5, 5, 20, 20, 100, 300, 1_300)
+_PAUSES_MS: Final = (0,) * 20 + (5, 20) * 4 + (100, 100, 300, 1_300)
 """The longest pause outlasts an election."""
 
 
