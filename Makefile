@@ -66,8 +66,9 @@ clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node
 jepsen: ## Run the Jepsen suite on this machine, about two hours; jepsen/README.md says what it needs
 	@cd jepsen && lein deps && bin/local lein run test-all --local --faults all --time-limit 450
 
-simulate: .venv/.runtime ## Run a cluster with faults in virtual time, 100 seeds; stops at the first that fails
+simulate: .venv/.runtime ## Run a cluster with faults in virtual time, 120 seeds; stops at the first that fails
 	@$(BIN)/mynode simulate --seed 1 --runs 100
+	@$(BIN)/mynode simulate --seed 1 --runs 20 --calm
 
 planted: .venv/.dev ## Plant bugs outside Raft, one at a time, and search the first seed that shows each
 	@$(BIN)/python -m tests.property.test_planted_bugs

@@ -1,7 +1,7 @@
-"""The simulation finds planted bugs outside Raft: in storage, machine, session, groups, client and front doors.
+"""The simulation finds planted bugs outside Raft: in storage, machine, sessions, locks, client and front doors.
 
-Bugs in Raft are in `tests/property/test_raft_mutants.py`. `docs/verification.md` has a table of those here, which
-`make planted` computes. No test relies on what a particular seed does, since any change of timing changes that.
+Bugs in Raft are in `tests/property/test_raft_mutants.py`. `make planted` prints how many seeds each bug here
+takes. No test relies on what a particular seed does, since any change of timing changes that.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from types import ModuleType
 
 import pytest
 import structlog
-from mynode.actors.groups import GroupsActor
-from mynode.actors.session_door import SessionDoor
 
 import mynode.machine.machine
+import mynode.transactions.gate
+from mynode.actors.batcher import BatcherActor
 from mynode.actors.checkpointer import CheckpointerActor
 from mynode.actors.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
@@ -34,10 +34,18 @@ from mynode.mvcc.writeset import WriteSet
 from mynode.postgres.connection import PostgresConnection
 from mynode.postgres.session import PostgresSession
 from mynode.session.autocommit import Autocommit
+from mynode.session.batch import Batch
+from mynode.session.listeners import Listeners
+from mynode.session.short_statements import ShortStatements
 from mynode.session.standing import Standing
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
-from mynode.testing.simulation import simulate
+from mynode.testing.simulation import EVERYTHING, Focus, SimulationFailed, simulate
+from mynode.transactions.coordinator import Coordinator
+from mynode.transactions.gate import Unapplied
+from mynode.transactions.lock_client import LockClient
+from mynode.transactions.lock_manager import LockManager
+from mynode.transactions.lock_table import LockTable
 from tests.support.examples import IS_SOAK
 from tests.support.planted import plant
 
@@ -47,13 +55,23 @@ MAX_SEEDS = 200
 
 @dataclass(frozen=True)
 class Bug:
-    """`right` in the source of a function of `owner` becomes `wrong`."""
+    """`right` in the source of a function of `owner` becomes `wrong`. The search runs with `focus`."""
 
     name: str
     owner: type | ModuleType
     function: str
     right: str
     wrong: str
+    focus: Focus = EVERYTHING
+
+
+def faulty(*workloads):
+    return Focus(workloads)
+
+
+def calm(*workloads):
+    """Most bugs in locking only cause needless failures or waits, which a fault would excuse."""
+    return Focus(workloads, is_calm=True)
 
 
 BUGS = {
@@ -83,7 +101,7 @@ BUGS = {
         ),
         Bug("a retry is applied twice", Machine, "_apply_once", "if earlier is not None", "if False"),
         Bug(
-            "outcomes of the hot lane are not kept",
+            "outcomes of a batch are not kept",
             Machine,
             "_apply_batch",
             "self._outcomes.store(editor, request.session, request.sequence, version, request.result)",
@@ -121,33 +139,152 @@ BUGS = {
             "a write that found nothing is not confirmed",
             Autocommit,
             "_attempt",
-            "if self._still_holds(request, transaction, view)",
-            "if True",
+            "if is_first and not",
+            "if False and not",
         ),
         Bug(
             "a read takes the node's own state",
             StateAccess,
             "ask_fresh_view",
-            "self._ask_raft(ReadAsk(fresh))",
-            "fresh.answer(self.newest_view)",
+            "self._ask_raft(ReadAsk(reply))",
+            "reply.answer(self.newest_view)",
         ),
         Bug("a view is served too early", StateMachineActor, "_serve_views", "at_least <= applied_index", "True"),
     ],
-    "groups": [
+    "batches": [
         Bug(
-            "a group reads the node's own state",
-            GroupsActor,
-            "_read",
-            "await self._access.open_fresh_view()",
-            "self._access.newest_view",
+            "a short read takes the node's own state",
+            ShortStatements,
+            "run",
+            "_FRESH",
+            "_NEWEST",
+            faulty("single registers", "set"),
         ),
-        Bug("a write is taken back after its group was proposed", SessionDoor, "recall", "ticket.may_commit", "False"),
         Bug(
-            "a group succeeds despite a conflict",
-            GroupsActor,
-            "_propose",
-            "self._answer_if_applied(ticket, result, request, view)",
-            "ticket.owner.finish(ticket, result, view.version, trio.current_time())",
+            "commits in one batch are not checked against each other",
+            Batch,
+            "_commit",
+            " or overwrites(shared.writes, own.reads)",
+            "",
+            calm("write skew"),
+        ),
+        Bug(
+            "a batch succeeds despite a conflict",
+            BatcherActor,
+            "_run_batch",
+            "self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)",
+            "self._answer(task, Settled(self._access.newest_view.version, member.request.result, member.numbers))",
+            calm("counter"),
+        ),
+    ],
+    "lock table": [
+        Bug("nobody waits", LockTable, "_must_wait", "is not None", "is self", calm("counter")),
+        Bug("a release wakes nobody", LockTable, "release", "self._changed[key] = None", "pass", calm("counter")),
+        Bug("a deadlock is not noticed", LockTable, "_enqueue", "self._deadlock(owner)", "[]", calm("transfers")),
+        Bug(
+            "a holder gets any stronger mode at once",
+            LockTable,
+            "_is_taken",
+            "not covers(owner.held[key], modes)",
+            "False",
+            calm("read committed"),
+        ),
+    ],
+    "gate": [
+        Bug("the gate lets everything pass", LockManager, "admit", "if locks and", "if False and", calm("counter")),
+        Bug(
+            "the gate ignores the parents of foreign keys",
+            mynode.transactions.gate,
+            "implied_locks",
+            "dict.fromkeys(present, FOR_KEY_SHARE)",
+            "{}",
+            calm("constraints"),
+        ),
+        Bug(
+            "a grant overlooks the last holder's entry",
+            Unapplied,
+            "index_for",
+            "max(last, self._settled)",
+            "self._settled",
+            calm("counter"),
+        ),
+    ],
+    "failover": [
+        Bug(
+            "a new leader does not wait for declarations",
+            LockManager,
+            "__init__",
+            "set(awaited)",
+            "set()",
+            calm("counter"),
+        ),
+        Bug(
+            "held locks are not declared again",
+            LockClient,
+            "_declaration",
+            "operations.append(Hold(session.holder, held))",
+            "pass",
+            calm("counter"),
+        ),
+        Bug(
+            "waiting requests are not made again",
+            LockClient,
+            "_declaration",
+            "if session.request is not None",
+            "if False",
+            calm("counter"),
+        ),
+        Bug(
+            "a lost lock goes unnoticed at COMMIT",
+            Coordinator,
+            "final",
+            "if not guard.holds(view)",
+            "if False",
+            faulty("counter"),
+        ),
+    ],
+    "levels": [
+        Bug(
+            "a statement does not run again after its wait",
+            Coordinator,
+            "_is_valid",
+            "if not needs.guard.holds(newest)",
+            "if False",
+            calm("counter"),
+        ),
+        Bug(
+            "REPEATABLE READ moves to a newer view",
+            Coordinator,
+            "_may_restart",
+            "self.level is not Level.REPEATABLE_READ and ",
+            "",
+            calm("repeatable read"),
+        ),
+        Bug(
+            "SKIP LOCKED forgets its ranges",
+            Coordinator,
+            "_all_reads",
+            "reads.without(skipped)",
+            "ReadSet()",
+            calm("write skew with skip locked"),
+        ),
+    ],
+    "notifications": [
+        Bug(
+            "a snapshot skips notifications silently",
+            Listeners,
+            "end_all",
+            "listener.end(lost(why))",
+            "pass",
+            faulty("notifications", "bursts"),
+        ),
+        Bug(
+            "notifications that are applied together are reversed",
+            Listeners,
+            "deliver",
+            "take(its_own)",
+            "take(its_own[::-1])",
+            faulty("notifications"),
         ),
     ],
     "client": [
@@ -190,7 +327,9 @@ def finding(bug: Bug, seed: int, steps: int) -> str:
     with pytest.MonkeyPatch.context() as monkeypatch:
         plant(monkeypatch, bug.owner, bug.function, bug.right, bug.wrong)
         try:
-            simulate(seed, steps, lambda _: None)
+            simulate(seed, steps, lambda _: None, focus=bug.focus)
+        except SimulationFailed as failure:
+            return ": ".join(str(failure).replace("\n\n", "\n").splitlines()[:2])[:160]
         except Exception as error:
             lines = "".join(traceback.format_exception(error)).splitlines()
             said = [line.strip(" |") for line in lines if re.match(r"[ |]*[\w.]+(Error|Failed|Violation)\b", line)]
@@ -199,16 +338,16 @@ def finding(bug: Bug, seed: int, steps: int) -> str:
 
 
 @cache
-def check_without_bug(seed: int, steps: int) -> None:
+def check_without_bug(seed: int, steps: int, focus: Focus) -> None:
     """A finding means nothing if the seed fails anyway."""
-    simulate(seed, steps, lambda _: None)
+    simulate(seed, steps, lambda _: None, focus=focus)
 
 
 def first_finding(bug: Bug, steps: int) -> tuple[int, str] | None:
     """How many seeds it takes to find the bug, and what the simulation says then."""
     for seed in range(1, MAX_SEEDS + 1):
         if said := finding(bug, seed, steps):
-            check_without_bug(seed, steps)
+            check_without_bug(seed, steps, bug.focus)
             return seed, said
     return None
 
@@ -226,10 +365,10 @@ def test_a_planted_bug_is_found(name: str) -> None:
 
 
 def search(words: list[str]) -> None:
-    """Print the first seed that shows each bug whose name has one of the words; all if there are none."""
+    """Print the first seed that shows each bug whose layer or name has one of the words; all if there are none."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
     for layer, bug in ALL.values():
-        if not words or any(word in bug.name for word in words):
+        if not words or any(word in f"{layer} {bug.name}" for word in words):
             seed, said = first_finding(bug, STEPS) or (None, "not found")
             sys.stdout.write(f"| {layer} | {bug.name} | {seed} | {said} |\n")
             sys.stdout.flush()

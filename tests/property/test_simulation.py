@@ -14,9 +14,9 @@ from itertools import product
 import pytest
 
 import mynode.machine.machine
-from mynode.session.statistics import StatementCounts
+from mynode.session.batch import Batch
 from mynode.testing.linearizable import Kind, Operation, is_linearizable
-from mynode.testing.simulation import run_simulations, simulate
+from mynode.testing.simulation import Focus, run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
 RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(0, False), (1, True)]
@@ -33,14 +33,17 @@ def test_histories_are_linearizable_and_nodes_equal(seed: int, lease_reads: bool
         raise
 
 
-def test_reads_and_writes_run_in_groups(monkeypatch: pytest.MonkeyPatch) -> None:
-    kinds: set[str] = set()
-    monkeypatch.setattr(StatementCounts, "had_company", lambda counts: kinds.add(counts.kind))
-    for seed in range(10):
-        simulate(seed, 1, lambda _: None)
-        if kinds >= {"select", "insert"}:
-            return
-    pytest.fail(f"only these statements formed groups: {kinds}")
+@pytest.mark.parametrize("seed", range(100 if IS_SOAK else 1))
+def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
+    sizes, command = set(), Batch.command
+
+    def counted(batch):
+        sizes.add(len((made := command(batch)).requests))
+        return made
+
+    monkeypatch.setattr(Batch, "command", counted)
+    simulate(seed, 2, lambda _: None, focus=Focus(("counter", "transfers", "constraints", "bursts"), is_calm=True))
+    assert max(sizes) > 1
 
 
 def test_a_seed_is_one_run_to_the_byte() -> None:
