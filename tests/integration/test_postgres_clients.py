@@ -598,7 +598,7 @@ async def test_a_stopping_server_answers_what_it_has_read_and_says_why_it_closes
             received += await client.receive_some()
         assert received.startswith(b"v\0\0\0\x0c\0\3\0\0")
         await client.send_all(message(b"Q", b"CREATE TABLE t (a INTEGER)\0"))
-        while not any(session.is_running for session in server._running.values()):
+        while not any(session.is_running for session in server._running):
             await trio.lowlevel.checkpoint()
         await server.stop()
         received = b"".join([data async for data in client])

@@ -42,6 +42,7 @@ from mynode.values.types import (
     RECORD,
     REGISTERED,
     TEXT,
+    TEXT_ARRAY,
     TEXTS,
     TIME,
     TIMESTAMP,
@@ -55,6 +56,7 @@ from mynode.values.types import (
     ObjectId,
     SqlType,
     Value,
+    has_rows,
     type_of_oid,
 )
 
@@ -166,7 +168,10 @@ def _record(value: Record | str, type_: SqlType) -> Record:
     entries: list[Any] = []
     for found, (_, entry) in zip(_ENTRY.finditer(value), type_.fields, strict=True):
         text = found[2] if found[1] is None else _DOUBLED.sub(r"\1", found[1])
-        entries.append(text if text is None or entry.fields or entry is UNKNOWN else parse_text(text, entry.base))
+        read_as = entry.base
+        if has_rows(entry) or (entry.element or entry).category in (Category.ENUM, Category.UNKNOWN):
+            read_as = TEXT if entry.element is None else TEXT_ARRAY  # An enum can have new labels by now.
+        entries.append(None if text is None else parse_text(text, read_as))
     return Record(tuple(name for name, _ in type_.fields), tuple(entries))
 
 
