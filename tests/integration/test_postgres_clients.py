@@ -620,6 +620,9 @@ async def test_asyncpg_passes_empty_lists_enums_and_rows(url: str) -> None:
         await connection.execute("ALTER TYPE mood ADD VALUE 'glad'")
         assert await connection.fetchval(insert, "glad", ["glad"]) == ["glad"]
         assert await connection.fetchval("SELECT ARRAY[ROW(1, 'a', NULL::date)]") == [(1, "a", None)]
+        await connection.execute("CREATE TYPE pair AS (n INTEGER, m mood, t TEXT)")
+        pair = await connection.fetchval("SELECT ($1::pair[])[1]", [(1, "calm", None)])
+        assert dict(pair) == {"n": 1, "m": "calm", "t": None}
         await connection.close()
 
     await in_thread(lambda: asyncio.run(work()))

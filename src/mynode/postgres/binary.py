@@ -312,3 +312,17 @@ def encode_record(entries: Sequence[tuple[int, Callable[[Any], bytes]]]) -> Call
         return b"".join(parts)
 
     return encode_all
+
+
+def decode_record(decoders: Sequence[Callable[[bytes], Value]], data: bytes) -> tuple[Value, ...]:
+    """The entries of a row. Raises `InvalidBinaryRepresentationError`."""
+    if data[: _INT32.size] != _INT32.pack(len(decoders)):
+        raise InvalidBinaryRepresentationError(f"wrong number of columns, expected {len(decoders)}")
+    entries, offset = [], _INT32.size
+    for decode in decoders:
+        (length,) = _INT32.unpack(of_size(data[offset + 4 : offset + 8], 4))  # It follows the oid.
+        offset += 8
+        entries.append(None if length == _NULL_LENGTH else decode(of_size(data[offset : offset + length], length)))
+        offset += max(length, 0)
+    of_size(data, offset)
+    return tuple(entries)

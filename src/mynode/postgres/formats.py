@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Callable, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ProtocolViolationError
@@ -144,7 +144,7 @@ def _binary(type_: SqlType) -> _Binary:
     if type_.fields:
         entries = [(entry.oid, _binary(entry.base).encode) for _, entry in type_.fields]
         encode = binary.encode_record(entries)
-        return _Binary(lambda value: encode(_record(value, type_)), _refuse_record)
+        return _Binary(lambda value: encode(_record(value, type_)), partial(_record_text, type_))
     if type_.element is None:
         return _BINARY[type_]
     element = _binary(type_.element.base)
@@ -175,8 +175,10 @@ def _record(value: Record | str, type_: SqlType) -> Record:
     return Record(tuple(name for name, _ in type_.fields), tuple(entries))
 
 
-def _refuse_record(_: bytes) -> Value:
-    raise FeatureNotSupportedError("row values cannot be sent in binary", hint="Send each entry as a parameter.")
+def _record_text(type_: SqlType, data: bytes) -> str:
+    """The text of a row value that was sent in binary. A statement takes row values only as texts."""
+    entries = binary.decode_record([_binary(entry.base).decode for _, entry in type_.fields], data)
+    return format_text(Record(tuple(name for name, _ in type_.fields), entries))
 
 
 # --- results ---------------------------------------------------------------------------------------------------------

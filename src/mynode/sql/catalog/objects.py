@@ -55,6 +55,7 @@ class Relation(Frozen):
         kind: `r` for a table, `v` for a view, `i` for an index, `S` for a sequence, `c` for a composite type.
         of: the table, view, sequence or system table. For an index, its table.
         index: the index, if it is one.
+        type: the oid of the composite type that it describes, or 0.
     """
 
     oid: int
@@ -63,6 +64,7 @@ class Relation(Frozen):
     name: str
     of: Table | View | Sequence | SystemTable
     index: Index | PrimaryKey | None = None
+    type: int = 0
 
 
 class Constraint(Frozen):
@@ -155,7 +157,7 @@ class CatalogObjects:
             yield Relation(self._checksums["view", view.key], "v", view.schema, view.name, view)
         for home, type_ in _composites(self.catalog):  # Its relation is described like a view.
             attributes = View(type_.name, type_.attributes, "", (), schema=home, owner=type_.owner)
-            yield Relation(self._checksums["type", str(type_.oid)], "c", home, type_.name, attributes)
+            yield Relation(self._checksums["type", str(type_.oid)], "c", home, type_.name, attributes, type=type_.oid)
         for sequence in self.catalog.sequences.values():
             yield Relation(FIRST_ID + sequence.id, "S", sequence.schema, sequence.name, sequence)
 

@@ -81,6 +81,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
             *(_has_triggers(of) and kind != "i", True, "d" if kind == "r" else "n"),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
             (of.options or None) if isinstance(of, View) else None,
+            relation.type,
         )
 
 
@@ -281,7 +282,7 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_class": Filling(
         "oid relname relnamespace relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts "
         "relchecks relhasrules relhastriggers relispopulated relreplident "
-        "relacl reloptions",
+        "relacl reloptions reltype",
         _classes,
     ),
     "pg_catalog.pg_attribute": Filling(
