@@ -31,15 +31,21 @@ from mynode.actors.protocol import (
     Unlock,
     WakeUp,
 )
-from mynode.actors.state_access import StateAccess
+from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
-from mynode.base.sql_errors import DeadlockError, LockNotAvailableError
+from mynode.base.limits import MAX_ADVISORY_LOCKS
+from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, ProgramLimitExceededError
+from mynode.machine.commands import TransactionCommand
+from mynode.machine.outcomes import Committed
+from mynode.mvcc.keyspace import ADVISORY, revocation_key
+from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.raft.events import PeerIntroduced
 from mynode.transactions.lock_client import LockClient
-from mynode.transactions.lock_manager import LockManager
+from mynode.transactions.lock_manager import LockManager, Revocation
 from mynode.transactions.lock_messages import (
+    EPOCH_BITS,
     Acquire,
     Busy,
     Deadlocked,
@@ -55,7 +61,8 @@ from mynode.transactions.lock_messages import (
 TICK_S: Final = 0.25
 """The unit of the lock manager's times. There are no ticks while nobody holds a lock."""
 PATIENCE_TICKS: Final = 16
-"""Without a leader, requests fail with "no quorum" after this many ticks."""
+"""Without a leader, requests fail with "no quorum" after this many ticks, and advisory locks are given up. It is less
+than `lock_manager.SILENCE_TICKS`."""
 
 
 @dataclass(slots=True)
@@ -79,6 +86,7 @@ class LocksActor:
     Args:
         has_locks: whether a node's release of MyNode takes part in locking. While the leader's does not, every lock is
             granted at once, and validation alone keeps transactions apart.
+        lose_advisory_locks: terminates the sessions that have asked for theirs before a version.
 
     Invariant: `_asks` has the requests that are neither answered nor withdrawn.
     """
@@ -94,6 +102,7 @@ class LocksActor:
         links: PeerLinks,
         alarms: Alarms,
         has_locks: Callable[[NodeId], bool],
+        lose_advisory_locks: Callable[[float], None],
         random: Random,
     ) -> None:
         self._node_id = node_id
@@ -104,7 +113,9 @@ class LocksActor:
         self._links = links
         self._alarms = alarms
         self._has_locks = has_locks
-        self._client = LockClient(random.getrandbits(40) << 20)
+        self._lose_advisory_locks = lose_advisory_locks
+        self._random = random
+        self._client = LockClient(random.getrandbits(40) << EPOCH_BITS)
         self._manager: LockManager | None = None
         self._leader: NodeId | None = None
         self._unreachable: set[NodeId] = set()
@@ -116,10 +127,13 @@ class LocksActor:
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         try:
-            while True:
-                for message in await self._inbox.drain():
-                    self._handle(message)
-                self._flush()
+            async with trio.open_nursery() as nursery:
+                while True:
+                    for message in await self._inbox.drain():
+                        self._handle(message)
+                    self._flush()
+                    for revocation in self._manager.revocations() if self._manager else ():
+                        nursery.start_soon(self._revoke, self._manager, revocation)
         finally:
             self._alarms.clear(self._post_tick)
             self._alarms.clear(self._post_wake_up)
@@ -140,6 +154,8 @@ class LocksActor:
             case LockAsk(lock, reply):
                 if self._leader is not None and not self._has_locks(self._leader):
                     reply.answer(self._access.newest_view)
+                elif next(iter(lock.locks))[:1] == ADVISORY and self._client.advisory_locks() >= MAX_ADVISORY_LOCKS:
+                    reply.answer(_too_many_advisory_locks())
                 else:
                     self._number += 1
                     self._asks[self._number] = _Ask(reply, lock.timeout_ms)
@@ -153,6 +169,8 @@ class LocksActor:
             case Forwarded(subject=int() as number):
                 if (ask := self._asks.get(number)) is not None and ask.view is message:
                     self._answer(number, message.outcome())
+            case Forwarded(subject=(LockManager() as asker, Revocation() as revocation)):
+                asker.revoked(revocation, is_committed=message.outcome() is True)
             case NewLeader():
                 self._follow(message)
             case LinkBroken(peer):
@@ -211,13 +229,26 @@ class LocksActor:
         has_locks = change.leader is not None and self._has_locks(change.leader)
         self._client.follow(change.term if has_locks else None)
         if change.leader == self._node_id:
-            awaited = [node for node in change.voters if self._has_locks(node) and node not in self._unreachable]
-            self._manager = LockManager(change.term, change.last_index, awaited, self._has_locks)
+            members = [node for node in change.members if self._has_locks(node)]
+            awaited = [node for node in members if node not in self._unreachable]
+            self._manager = LockManager(change.term, change.last_index, members, awaited, self._has_locks)
         for number, ask in list(self._asks.items()):
             if ask.view is not None:
                 ask.view.abandoned, ask.view = True, None
             if change.leader is not None and not has_locks:
                 self._answer(number, self._access.newest_view)
+
+    async def _revoke(self, manager: LockManager, revocation: Revocation) -> None:
+        """Write a node's revocation record. If that fails, the manager asks again."""
+        version, writes = self._access.newest_view.version, ((revocation_key(revocation.node), b""),)
+        command = TransactionCommand(self._random.randbytes(16), 1, version, version, ReadSet(), writes, b"")
+        done: Forwarded[bool] = Forwarded(self._inbox.post, (manager, revocation))
+        try:
+            outcome = await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
+        except MyNodeError as error:
+            done.answer(error)
+        else:
+            done.answer(isinstance(outcome, Committed))
 
     # --- the requests of this node's sessions -------------------------------------------------------------------------
 
@@ -263,6 +294,10 @@ class LocksActor:
         self._client.tick()
         if self._manager is not None:
             self._manager.tick()
+        if self._client.advisory_locks():
+            key = revocation_key(self._node_id)
+            revoked_at = self._access.newest_view.newest_in(key, key + b"\0")
+            self._lose_advisory_locks(inf if self._client.silence >= PATIENCE_TICKS else revoked_at)
         self._leaderless_ticks += self._leader is None
         if self._leaderless_ticks >= PATIENCE_TICKS:
             self._leaderless_ticks = 0
@@ -278,6 +313,13 @@ class LocksActor:
 
     def _post_wake_up(self) -> None:
         self._inbox.post(WakeUp())
+
+
+def _too_many_advisory_locks() -> ProgramLimitExceededError:
+    return ProgramLimitExceededError(
+        f"the sessions of this node hold {MAX_ADVISORY_LOCKS:,} advisory locks",
+        hint="Release those that are no longer needed; pg_locks lists them.",
+    )
 
 
 def _deadlock(pids: list[int]) -> DeadlockError:

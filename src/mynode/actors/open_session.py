@@ -180,6 +180,8 @@ class OpenSession:
             log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=self._sqlstate, **waits, plan=plan)
         if self.waits:
             self.waits.clear()
+        if session.standing.advisory.is_used:
+            session.standing.settle_advisory_locks()
         if session.is_holding:
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
             self._give_back()
@@ -204,6 +206,7 @@ class OpenSession:
         session = self.session
         if self._ending is not None:
             session.end_transaction(self._ending)
+            session.standing.settle_advisory_locks()
             self._idle_deadline, self._ending = inf, None
             self._give_back()
         elif now >= self._idle_deadline:

@@ -354,7 +354,7 @@ class NewLeader(Frozen):
     term: Term
     leader: NodeId | None
     last_index: LogIndex
-    voters: Sequence[NodeId]
+    members: Sequence[NodeId]
 
 
 class WakeUp(Frozen):

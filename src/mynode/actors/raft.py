@@ -512,7 +512,7 @@ class RaftActor:
         )
 
     def _announce(self, change: LeaderChange) -> None:
-        news = NewLeader(change.term, change.leader, self._core.last_index, tuple(self.membership.voters))
+        news = NewLeader(change.term, change.leader, self._core.last_index, tuple(self.membership.members))
         self._locks.post(news)
         self._front.post(news)
         if change.leader is not None:

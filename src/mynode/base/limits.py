@@ -124,6 +124,8 @@ OPTIMISTIC_WRITES: Final = 256
 """A statement outside a transaction that writes more keys acquires its locks before it is proposed."""
 MAX_ROW_LOCKS: Final = 200_000
 """A transaction that needs more locks on rows and unique keys locks their whole tables instead."""
+MAX_ADVISORY_LOCKS: Final = 20_000
+"""For all sessions of a node together, so that it can declare them in one message."""
 LOCKS_PER_REQUEST: Final = 2_048
 LOCK_REQUEST_BYTES: Final = 256 * KIB
 """More locks are requested in several messages, so that the leader can do other work in between."""

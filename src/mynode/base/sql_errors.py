@@ -416,6 +416,12 @@ class DeadlockError(SerializationFailureError):
     deterministic = False
 
 
+class AdvisoryLocksLostError(SqlError):
+    """The session's node was cut off or lost, or the session was terminated, while it held advisory locks."""
+
+    sqlstate = "55L01"
+
+
 class LockNotAvailableError(SqlError):
     """Another transaction holds a lock, and NOWAIT or `lock_timeout` ended the wait."""
 

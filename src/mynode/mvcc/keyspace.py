@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from struct import pack
 from typing import Final, TypeAlias
 
 CATALOG: Final = b"\x01"
@@ -12,6 +14,10 @@ INDEXES: Final = b"\x03"
 COUNTERS: Final = b"\x04"
 GARBAGE: Final = b"\x05"
 """Key ranges that nobody uses any more; see `mvcc.garbage`."""
+ADVISORY: Final = b"\x06"
+"""The keys of advisory locks. Nothing is stored under them."""
+REVOCATIONS: Final = b"\x07"
+"""An empty record for each node whose advisory locks were ever taken away; see `transactions.advisory`."""
 NOTIFICATIONS: Final = b"\xef"
 """Writes that the state machine hands to its node instead of storing them. They sort after all other writes."""
 MACHINE: Final = b"\xf0"
@@ -32,3 +38,13 @@ TABLE_BYTES: Final = 5
 def table_of(key: bytes) -> bytes:
     """For the key of a row or an index entry: the prefix of its table's rows, which is also the key of its lock."""
     return ROWS + key[1:TABLE_BYTES]
+
+
+def advisory_key(database: DatabaseId, numbers: Sequence[int]) -> bytes:
+    """The key of the advisory lock with one BIGINT or two INTEGERs. It ends with how many numbers there are."""
+    return ADVISORY + pack(">QqB" if len(numbers) == 1 else ">QiiB", database, *numbers, len(numbers))
+
+
+def revocation_key(node: int) -> bytes:
+    """The key of a node's revocation record."""
+    return REVOCATIONS + pack(">Q", node)

@@ -30,7 +30,12 @@ SHARE: Final = 1 << 8
 SHARE_ROW_EXCLUSIVE: Final = 1 << 9
 EXCLUSIVE: Final = 1 << 10
 ACCESS_EXCLUSIVE: Final = 1 << 11
-NOWAIT: Final = 1 << 12
+SESSION_SHARE: Final = 1 << 12
+SESSION_EXCLUSIVE: Final = 1 << 13
+SESSION_MODES: Final = SESSION_SHARE | SESSION_EXCLUSIVE
+"""SHARE and EXCLUSIVE for advisory locks that outlast the transaction."""
+ALL_MODES: Final = (1 << 14) - 1
+NOWAIT: Final = 1 << 14
 """Not a mode: added to the modes of a request that must not wait."""
 
 ROW_MODES: Final[Mapping[str, Modes]] = {
@@ -69,9 +74,11 @@ _CONFLICTS: Final[Mapping[Modes, Modes]] = {
 
 class _Conflicts(dict[Modes, Modes]):
     def __missing__(self, modes: Modes) -> Modes:
+        plain = modes | (SHARE if modes & SESSION_SHARE else 0) | (EXCLUSIVE if modes & SESSION_EXCLUSIVE else 0)
         found = 0
         for mode, others in _CONFLICTS.items():
-            found |= others if mode & modes else 0
+            found |= others if mode & plain else 0
+        found |= (SESSION_SHARE if found & SHARE else 0) | (SESSION_EXCLUSIVE if found & EXCLUSIVE else 0)
         self[modes] = found
         return found
 

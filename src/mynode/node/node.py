@@ -337,6 +337,7 @@ class Node:
             links=self._links,
             alarms=self._alarms,
             has_locks=self._has_locks,
+            lose_advisory_locks=self.standings.backends.lose_advisory_locks,
             random=self._surroundings.random,
         )
         self._batcher = BatcherActor(

@@ -18,6 +18,7 @@ from mynode.session.listeners import Listener, Listeners, SendSignal
 from mynode.session.signals import Signal
 from mynode.session.statistics import Statistics
 from mynode.sql.functions.backends import BackendRow
+from mynode.transactions.advisory import AdvisoryLocks
 
 if TYPE_CHECKING:
     from mynode.session.standing import Standing
@@ -95,6 +96,11 @@ class Backends:
                 backend.terminate()
         return backend is not None
 
+    def lose_advisory_locks(self, before: float) -> None:
+        """See `Backend.lose_advisory_locks`."""
+        for backend in list(self.by_pid.values()):
+            backend.lose_advisory_locks(before)
+
 
 class Backend:
     """One session. This is `sql.functions.backends.SessionBackend`.
@@ -138,15 +144,37 @@ class Backend:
         if self._listener is not None:
             self._listener.end(ShuttingDownError.of_node())
 
-    def terminate(self) -> None:
+    def terminate(self, message: str = "terminating connection due to administrator command") -> None:
         """A PostgreSQL connection closes when it gets the signal. A session of MyNode's own client goes on, as it does
-        after the loss of its node, without its transaction and its channels.
+        after the loss of its node, without its transaction, its advisory locks and its channels.
         """
-        why = ShuttingDownError("terminating connection due to administrator command")
+        why, advisory = ShuttingDownError(message), self._standing.advisory
+        advisory.is_lost = advisory.since is not None
         self.roll_back()
         if self._listener is not None:
             self._listener.end(why)
         self.send(Signal.ending(why))
+
+    # --- advisory locks -----------------------------------------------------------------------------------------------
+
+    def advisory(self) -> AdvisoryLocks:
+        """The session's advisory locks. Raises `OperationRefusedError` during an upgrade."""
+        if not self._backends.all_upgraded():
+            raise OperationRefusedError(
+                "advisory locks need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
+            )
+        return self._standing.advisory
+
+    def unlock_all(self) -> None:
+        """See `AdvisoryLocks.unlock_all`."""
+        self._standing.advisory.unlock_all()
+
+    def lose_advisory_locks(self, before: float) -> None:
+        """Terminate the session if it holds advisory locks for which it has asked before this version."""
+        advisory = self._standing.advisory
+        if advisory.since is not None and advisory.since < before and advisory.is_holding and not advisory.is_lost:
+            self.cancel()
+            self.terminate("terminating connection because the session has lost its advisory locks")
 
     # --- pg_stat_activity ---------------------------------------------------------------------------------------------
 

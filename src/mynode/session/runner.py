@@ -25,7 +25,16 @@ from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
-from mynode.session.api import ColumnInfo, Completion, ErrorInfo, Row, StatementReply, StatementRequest, check_columns
+from mynode.session.api import (
+    ColumnInfo,
+    Completion,
+    ErrorInfo,
+    Notice,
+    Row,
+    StatementReply,
+    StatementRequest,
+    check_columns,
+)
 from mynode.session.as_of import view_again
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.databases import change_databases
@@ -115,6 +124,10 @@ class Runner:
         elif not block.holds_view:
             block.see((yield from view_again(coordinator.transaction)))
         coordinator.may_move = not (block.has_snapshot and self.standing.cursors)
+        if self.standing.advisory.is_granted:
+            view = yield from self.standing.advisory.view_of_grant()
+            if coordinator.level is Level.SERIALIZABLE and coordinator.move_to(view):
+                block.see(view)
         block.has_snapshot |= takes_snapshot
         return coordinator
 
@@ -124,7 +137,8 @@ class Runner:
 
     def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
         """The coordinator for a new transaction."""
-        return Coordinator(transaction, level, self.standing.locks, self._engine.committed_catalog)
+        standing = self.standing
+        return Coordinator(transaction, level, standing.locks, self._engine.committed_catalog, standing.advisory)
 
     def submission_of(self, request: StatementRequest, floor: Version) -> Submission:
         """The statement's submission. If it has come back from the batcher, it has one already."""
@@ -180,6 +194,8 @@ class Runner:
             nonlocal runs
             runs += 1
             standing.last_numbers = numbers.copy()
+            if standing.advisory.is_used:
+                standing.advisory.run_again()
             if runs > 1 and block is not None and deferral is not None:
                 block.deferral = deferral.snapshot()
             if standing.state is not state:
@@ -257,6 +273,8 @@ class Runner:
         return self._engine.parse(self.standing.state.text_of(call.name))
 
     def _context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
+        if self.standing.advisory.is_used:
+            self.standing.advisory.check(transaction.view)
         numbers = Numbers(self._engine.numbers, self.standing.last_numbers)  # an aborted run gives its numbers back
         block = self.standing.block
         shares_ids = self.standing.temporary is None and transaction.database == FIRST_DATABASE
@@ -431,6 +449,11 @@ class Runner:
         standing = self.standing
         if standing.block is None and standing.state.settings.local:
             standing.use(standing.state.settings.without_local())  # The statement has called set_config(…, true).
+        if standing.advisory.is_used:
+            if completion is not None:
+                warnings = tuple(Notice(text, "01000", "WARNING") for text in standing.advisory.warnings)
+                completion = replace(completion, notices=completion.notices + warnings)
+            standing.settle_advisory_locks()
         if completion is not None and completion.notices:
             completion = replace(completion, notices=standing.state.settings.wanted(completion.notices))
         return StatementReply(

@@ -290,6 +290,8 @@ class Session:
             return None
         if request.state is not None or request.declared is not None or standing.is_tracing or standing.needs_defaults:
             return None
+        if standing.advisory.is_used:
+            return None
         block = standing.block
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
             return None

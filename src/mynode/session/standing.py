@@ -65,6 +65,7 @@ from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
+from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles
@@ -152,6 +153,7 @@ class Standing:
         "_variables",
         "_variables_of",
         "activity",
+        "advisory",
         "backend",
         "block",
         "cursors",
@@ -173,6 +175,7 @@ class Standing:
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
         self._login_path = read_path(DEFAULT_PATH, user)
         self.locks = HeldLocks(self.number)
+        self.advisory = AdvisoryLocks(others.backends.node_id, self.locks)
         self._context: tuple[Settings | None, bytes] = None, b""
         self.block: TransactionBlock | None = None
         self.state: SessionState = EMPTY_STATE
@@ -230,6 +233,7 @@ class Standing:
     def end(self) -> None:
         """Call this at the end of the session."""
         self.locks.release_all()
+        self.advisory.unlock_all()
         self.cursors.close_all()
         self._others.end(self)
         self.backend.end()
@@ -301,6 +305,16 @@ class Standing:
         if self.block is not None:
             self.block.time_out(why)
         self.cursors.close_all()
+
+    def settle_advisory_locks(self) -> None:
+        """Call this after a statement, if `advisory.is_used`. A transaction does not go on without its locks."""
+        if self.block is None:
+            self.locks.release_all()
+        elif self.advisory.is_lost:
+            self.end_transaction(locks_lost())
+        self.advisory.settle()
+        if self.state.has_locks != self.advisory.outlast_transactions:
+            self.state = replace(self.state, has_locks=self.advisory.outlast_transactions)
 
     @property
     def held_bytes(self) -> int:
@@ -455,6 +469,10 @@ class Standing:
             raise NodeBusyError(_TOO_MUCH_PREPARED, hint="Use another node.")
         if channels := self.state.settings.channels:
             state = replace(state, settings=replace(state.settings, channels=channels))
+        if not state.has_locks:
+            self.advisory.unlock_all()
+        elif not self.advisory.outlast_transactions:
+            self.advisory.must_tell = True
         self.state = self._told_state = state
         self.needs_defaults = True
 

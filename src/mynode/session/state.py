@@ -5,8 +5,9 @@ state to the client. When the client reconnects or moves to another node, it sen
 a session survives its node. What SET changes in a transaction is sent after COMMIT.
 
 For the client, the state is bytes: a msgpack array of two maps. The first contains the settings by name. The second
-contains the texts of the PREPARE statements by statement name. An empty byte string means that nothing was set or
-prepared.
+contains the texts of the PREPARE statements by statement name. A third element, true, says that the session has
+advisory locks: they do not move with it, so its next statement on another node fails. An empty byte string means that
+nothing was set or prepared.
 """
 
 from __future__ import annotations
@@ -35,12 +36,14 @@ class SessionState:
     Attributes:
         settings: the values of SET and SET LOCAL.
         prepared: the whole text of each PREPARE, by statement name.
+        has_locks: whether its client relies on advisory locks of the session level.
         prepared_bytes: about how much memory these use.
     """
 
     settings: Settings = field(default_factory=Settings)
     prepared: Mapping[str, str] = field(default_factory=dict)
     prepared_bytes: int = field(default=0, compare=False)
+    has_locks: bool = False
 
     def with_prepared(self, name: str, text: str) -> SessionState:
         """This state with one more prepared statement.
@@ -77,9 +80,10 @@ class SessionState:
 
         Values of SET LOCAL are not included, because they end with the transaction.
         """
-        if not self.settings.session and not self.prepared:
+        if not (self.settings.session or self.prepared or self.has_locks):
             return b""
-        encoded: bytes = msgpack.packb((dict(self.settings.session), dict(self.prepared)))
+        maps = dict(self.settings.session), dict(self.prepared)
+        encoded: bytes = msgpack.packb((*maps, True) if self.has_locks else maps)
         return encoded
 
 
@@ -99,11 +103,11 @@ def decode_state(encoded: bytes) -> SessionState:
         return EMPTY_STATE
     try:
         match msgpack.unpackb(encoded):
-            case [dict() as values, dict() as prepared]:
+            case [dict() as values, dict() as prepared, *more] if more in ([], [True]):
                 settings = Settings()
                 for name, value in values.items():
                     settings = settings.set(_text(name), _text(value), position=0)
-                state = SessionState(settings)
+                state = SessionState(settings, has_locks=bool(more))
                 for name, text in prepared.items():
                     state = state.with_prepared(_text(name), _text(text))
                 return state

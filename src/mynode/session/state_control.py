@@ -127,6 +127,7 @@ class StateControl:
             raise ActiveTransactionError("DISCARD ALL cannot run inside a transaction block")
         self._standing.cursors.close_all()
         self._standing.backend.unlisten(None)
+        self._standing.advisory.unlock_all()
         self._standing.state = SessionState(self._standing.state.settings.reset(kept=(DATABASE,)))
 
     def _set(self, request: StatementRequest, control: ast.SetVariable | ast.SetTransaction) -> Steps[Completion]:

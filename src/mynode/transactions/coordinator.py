@@ -53,6 +53,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
 from mynode.relation.catalog import Catalog
+from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenView, Steps, offer, open_view, propose_command
 from mynode.transactions.gate import fences
 from mynode.transactions.guards import Guard
@@ -109,7 +110,7 @@ class Coordinator:
 
     Args:
         transaction: its view and its writes. At SERIALIZABLE, also everything that it has read.
-        locks: the locks of its session.
+        locks, advisory: the locks of its session.
         committed_catalog: returns the catalog in a transaction's view, without the transaction's own changes.
 
     Attributes:
@@ -118,7 +119,7 @@ class Coordinator:
     Invariant: a statement that raises leaves no writes and no locks behind.
     """
 
-    __slots__ = ("_committed_catalog", "_final", "_guards", "level", "locks", "may_move", "transaction")
+    __slots__ = ("_advisory", "_committed_catalog", "_final", "_guards", "level", "locks", "may_move", "transaction")
 
     def __init__(
         self,
@@ -126,10 +127,12 @@ class Coordinator:
         level: Level,
         locks: HeldLocks,
         committed_catalog: Callable[[Transaction], Catalog],
+        advisory: AdvisoryLocks | None = None,
     ) -> None:
         self.transaction = transaction
         self.level = level
         self.locks = locks
+        self._advisory = advisory
         self.may_move = True
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
@@ -206,6 +209,8 @@ class Coordinator:
             catalog = self._committed_catalog(statement)
             needs = needs_of(statement, written, catalog, locks.held, escalates=restarts >= _RUNS_WITH_ROW_LOCKS)
             granted = yield from locks.acquire(needs.locks)
+            if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
+                granted = yield from self._advisory.view_of_grant()
             if not isinstance(granted, Busy) and self._is_valid(statement, needs, granted, restarts):
                 break
             transaction.writes.rollback_to(savepoint)
@@ -303,6 +308,8 @@ class Coordinator:
     def commit(self, submission: Submission, result: bytes, *, waits: bool = True) -> Steps[Outcome | TurnedAway]:
         """Propose the transaction. If the gate turns it away, wait for the locks, and propose it again if `waits`."""
         final = yield from self.final()
+        if self._advisory is not None:
+            self._advisory.fence(final)
         command = yield from command_of(submission, final, result)
         if not isinstance(command, TransactionCommand):
             return command

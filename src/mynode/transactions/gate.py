@@ -18,10 +18,10 @@ from itertools import islice
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.ids import LogIndex, SessionId
+from mynode.base.ids import LogIndex, NodeId, SessionId
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command
-from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, table_of
+from mynode.mvcc.keyspace import ADVISORY, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
     FOR_KEY_SHARE,
@@ -30,6 +30,7 @@ from mynode.mvcc.locks import (
     NOWAIT,
     ROW_EXCLUSIVE,
     ROW_SHARE,
+    SHARE,
     SHARE_ROW_EXCLUSIVE,
     Locks,
 )
@@ -83,13 +84,16 @@ def statements_of(command: Commit) -> Iterator[tuple[SessionId, int]]:
         yield request.session, request.sequence
 
 
-def in_the_way(table: LockTable, command: Commit, owners: Collection[Owner]) -> Locks:
+def in_the_way(table: LockTable, command: Commit, origin: NodeId, owners: Collection[Owner]) -> Locks:
     """The locks for which the command's sessions must wait; empty if it may be appended."""
     needed, is_batch = implied_locks(command.writes, command.reads.present), isinstance(command, BatchCommand)
     taken = (key for key, modes in needed.items() if table.is_in_the_way(key, modes, owners, is_batch=is_batch))
     found = {key: needed[key] for key in islice(taken, BUSY_KEYS_TOLD)}
     if any(key[:1] == FENCE for key in found):  # With only some fences, it could be turned away again and again.
         found = {key: modes for key, modes in needed.items() if key[:1] == FENCE or key in found}
+    if revocation_key(origin) in command.reads.keys:  # Its session had advisory locks, and must still have them.
+        advisory = (key for key in command.reads.keys if key[:1] == ADVISORY)
+        found |= {key: SHARE for key in advisory if not any(key in owner.held for owner in owners)}
     return found
 
 
@@ -152,6 +156,8 @@ class Unapplied:
         if not self._entries:
             return self._settled
         rows = [key for key in locks if not _is_table(key)]
-        needs_all = any(key[:1] == FENCE or (_is_table(key) and modes & ~_WEAK) for key, modes in locks.items())
+        needs_all = any(
+            key[:1] in (FENCE, ADVISORY) or (_is_table(key) and modes & ~_WEAK) for key, modes in locks.items()
+        )
         last = next((entry.index for entry in reversed(self._entries) if needs_all or entry.concerns(rows)), 0)
         return max(last, self._settled)

@@ -1,19 +1,23 @@
-"""The locks that one session holds, in the order in which it got them, so that a savepoint can release some."""
+"""The locks that one transaction holds, in the order in which it got them, so that a savepoint can release some."""
 
 from __future__ import annotations
 
 from collections.abc import Container
 from itertools import islice
+from typing import Final
 
 from mynode.base.ids import SessionId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
 from mynode.base.pausing import pause_if_due
-from mynode.mvcc.locks import NOWAIT, Locks, Modes, covers
+from mynode.mvcc.keyspace import ADVISORY
+from mynode.mvcc.locks import NOWAIT, SESSION_MODES, Locks, Modes, covers
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock, Steps
 from mynode.transactions.gate import FENCE
 from mynode.transactions.lock_messages import Busy, Holder, Release
+
+_KEPT: Final = FENCE, ADVISORY
 
 
 class HeldLocks:
@@ -30,10 +34,10 @@ class HeldLocks:
     Invariant: undoing `_undo` from the end leaves `held` empty.
     """
 
-    __slots__ = ("_fences", "_pid", "_undo", "held", "releases", "sequence", "session", "timeout_ms")
+    __slots__ = ("_fences", "_undo", "held", "pid", "releases", "sequence", "session", "timeout_ms")
 
     def __init__(self, pid: int) -> None:
-        self._pid = pid
+        self.pid = pid
         self.session: SessionId = b""
         self.sequence = 0
         self.timeout_ms = 0
@@ -42,6 +46,10 @@ class HeldLocks:
         self._undo: list[tuple[bytes, Modes]] = []
         """Keys, each with the modes that it had before."""
         self._fences: list[bytes] = []
+
+    def holder(self, *, is_batched: bool = False) -> Holder:
+        """The session with its current statement."""
+        return Holder(self.pid, self.session, self.sequence, is_batched)
 
     def mark(self) -> int:
         """A point to which `release_to` returns."""
@@ -62,7 +70,7 @@ class HeldLocks:
                 missing[key] = modes
         if not missing:
             return None
-        holder = Holder(self._pid, self.session, self.sequence, is_batched)
+        holder = self.holder(is_batched=is_batched)
         if self._fences:  # Commits wait for a fence, so its holder must not wait for their locks.
             answer = yield from self._request(holder, {key: modes | NOWAIT for key, modes in missing.items()})
             if not isinstance(answer, Busy):
@@ -98,9 +106,9 @@ class HeldLocks:
             del self._undo[mark:]
 
     def release_surplus(self, mark: int, needed: Container[bytes]) -> None:
-        """Release the keys that were acquired after the mark, but are not needed. Fences stay."""
+        """Release the keys that were acquired after the mark, but are not needed. Fences and advisory locks stay."""
         before = dict(reversed(self._undo[mark:]))
-        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] != FENCE}
+        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] not in _KEPT}
         if surplus:
             self._reduce(surplus)
 
@@ -108,15 +116,16 @@ class HeldLocks:
         """Release everything. After a commit nobody waits for the message, since the entry has released the locks."""
         if self._undo:
             self.held, self._undo, self._fences = {}, [], []
-            self.releases.append((Release(self._pid, None), not is_committed))
+            self.releases.append((Release(self.pid, None), not is_committed))
 
     def _reduce(self, kept: Locks) -> None:
         held = self.held
         for key, modes in kept.items():
             if left := held.pop(key, 0) & modes:
                 held[key] = left
+            kept[key] |= SESSION_MODES
         self._fences = [key for key in self._fences if key in held]
-        self.releases += [(Release(self._pid, part), True) for part in _parts(kept)]
+        self.releases += [(Release(self.pid, part), True) for part in _parts(kept)]
 
 
 def _parts(locks: Locks) -> list[Locks]:

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 
 from mynode.base.ids import Term
 from mynode.base.limits import MAX_DECLARED_BYTES
-from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.mvcc.locks import NOWAIT, Locks
+from mynode.mvcc.keyspace import ADVISORY, TABLE_BYTES
+from mynode.mvcc.locks import NOWAIT, SESSION_MODES, Locks
 from mynode.transactions.lock_messages import (
     Acquire,
     Busy,
@@ -31,6 +31,7 @@ from mynode.transactions.lock_messages import (
 class _Session:
     holder: Holder
     held: Locks = field(default_factory=dict)
+    advisory: set[bytes] = field(default_factory=set)
     request: Acquire | None = None
 
 
@@ -42,6 +43,7 @@ class LockClient:
 
     Attributes:
         is_due: whether `flush` has a message.
+        silence: the ticks since the last answer of a leader.
 
     Invariants: `_pending` has the sessions with a request, by its number. A request stays there after it is granted,
     until `done`: the entries that its grant names may be lost with their leader, and then it is made again.
@@ -54,12 +56,17 @@ class LockClient:
         self._pending: dict[int, _Session] = {}
         self._operations: list[Operation] = []
         self.is_due = False
+        self.silence = 0
         self._sent = self._acknowledged = self._received = 0
 
     @property
     def needs_ticks(self) -> bool:
         """Whether the leader must keep hearing from this node."""
         return bool(self._sessions or self._operations) or self._acknowledged < self._sent
+
+    def advisory_locks(self) -> int:
+        """How many advisory locks the node's sessions hold."""
+        return sum([len(session.advisory) for session in self._sessions.values()])
 
     def acquire(self, request: Acquire) -> None:
         """Ask for locks."""
@@ -85,11 +92,19 @@ class LockClient:
         if withdrawn is not None:
             self.done(withdrawn)
         held = session.held
-        for key, modes in (release.kept or {}).items():
+        kept = release.kept
+        if kept is None:
+            session.held = held = {key: held[key] for key in session.advisory}
+            kept = dict.fromkeys(held, SESSION_MODES)
+        for key, modes in kept.items():
             if left := held.pop(key, 0) & modes:
                 held[key] = left
-        if release.kept is None or not held:
+            else:
+                session.advisory.discard(key)
+        if not held:
             del self._sessions[release.pid]
+            if self._term is not None and release.kept is not None:
+                self._operations.append(release)  # The leader may know a grant that is still on its way.
             release = Release(release.pid, None)
         if self._term is not None:
             self._operations.append(release)
@@ -105,6 +120,7 @@ class LockClient:
     def tick(self) -> None:
         """Show the leader that this node is alive. Its answer shows whether a message was lost."""
         self.is_due |= self.needs_ticks
+        self.silence += 1
 
     def receive(self, message: LockAnswers) -> list[LockAnswer]:
         """The new answers to requests that are still pending."""
@@ -114,7 +130,7 @@ class LockClient:
             self.follow(self._term)
             return []
         self._received += 1
-        self._acknowledged = message.received
+        self._acknowledged, self.silence = message.received, 0
         answers = [answer for answer in message.answers if answer.number in self._pending]
         for answer in answers:
             session = self._pending[answer.number]
@@ -122,6 +138,8 @@ class LockClient:
                 held = session.held
                 for key, modes in session.request.locks.items():
                     held[key] = held.get(key, 0) | modes & ~NOWAIT
+                    if key[:1] == ADVISORY:
+                        session.advisory.add(key)
             elif isinstance(answer, Busy | Deadlocked):
                 self.done(answer.number)
         return answers
@@ -138,11 +156,12 @@ class LockClient:
         return LockRequests(self._term, self._epoch, self._sent - 1, operations)
 
     def _declaration(self) -> list[Operation]:
-        """All locks and requests. If they do not fit into a message, the largest holders keep only their tables."""
+        """All locks and requests. If they do not fit into a message, the largest holders lose their rows."""
         operations: list[Operation] = []
         room = MAX_DECLARED_BYTES
         for session in sorted(self._sessions.values(), key=lambda session: len(session.held)):
             room -= sum(map(len, session.held)) + 8 * len(session.held)
             held = {key: modes for key, modes in session.held.items() if room >= 0 or len(key) == TABLE_BYTES}
+            held |= {key: session.held[key] for key in sorted(session.advisory)}
             operations.append(Hold(session.holder, held))
         return operations + [session.request for session in self._pending.values() if session.request is not None]

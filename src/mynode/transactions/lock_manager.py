@@ -6,6 +6,9 @@ has declared the locks that its sessions hold, or until `GRACE_TICKS` have passe
 **Expiry.** A lock lasts as long as its transaction and its node. The locks of a node that has been silent for
 `SILENCE_TICKS`, or for `BROKEN_TICKS` after its link broke, are dropped. If the node returns, it declares them again;
 its transactions fail only if their rows have changed meanwhile.
+
+**Advisory locks** are dropped only after `SILENCE_TICKS`, and after the node's revocation is committed (`advisory`). A
+node that has not declared its locks may have any, so no advisory lock is granted until it has, or is revoked too.
 """
 
 from __future__ import annotations
@@ -14,7 +17,9 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, assert_never
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
+from mynode.mvcc.keyspace import ADVISORY
 from mynode.raft.effects import Offered
 from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
 from mynode.transactions.lock_messages import (
@@ -30,12 +35,20 @@ from mynode.transactions.lock_messages import (
     Queued,
     Release,
     TurnedAway,
+    is_later,
 )
 from mynode.transactions.lock_table import LockTable, Owner
 
 GRACE_TICKS: Final = 2
 BROKEN_TICKS: Final = 4
 SILENCE_TICKS: Final = 20
+
+
+class Revocation(Frozen):
+    """The node's revocation record must be written."""
+
+    node: NodeId
+    tick: int
 
 
 @dataclass(slots=True)
@@ -46,7 +59,8 @@ class _Client:
         received, sent: how many messages have come and gone.
         owners: its sessions that hold locks or wait, by process id.
         answers: those that are not sent yet. With `is_due`, a message is sent even if there are none.
-        patience: how many more ticks it may be silent.
+        silence: for how many ticks it has been silent while it had locks.
+        is_cut_off: whether its link has broken since.
     """
 
     epoch: int
@@ -55,7 +69,11 @@ class _Client:
     owners: dict[int, Owner] = field(default_factory=dict)
     answers: list[LockAnswer] = field(default_factory=list)
     is_due: bool = False
-    patience: int = SILENCE_TICKS
+    silence: int = 0
+    is_cut_off: bool = False
+
+    def has_advisory_locks(self) -> bool:
+        return any(key[:1] == ADVISORY for owner in self.owners.values() for key in owner.held)
 
 
 class LockManager:
@@ -63,7 +81,8 @@ class LockManager:
 
     Args:
         last_index: the end of the log when the term began.
-        awaited: the nodes that must declare their locks first.
+        members: the nodes that may have locks from earlier leaders.
+        awaited: those that must declare them before anything is granted.
         has_locks: whether a node's release of MyNode takes part in locking. Proposals of other nodes always pass.
 
     Invariants: `_by_session` has the owners of all clients. While `_admitted` is not empty, raft has not said yet
@@ -71,14 +90,25 @@ class LockManager:
     """
 
     def __init__(
-        self, term: Term, last_index: LogIndex, awaited: Iterable[NodeId], has_locks: Callable[[NodeId], bool]
+        self,
+        term: Term,
+        last_index: LogIndex,
+        members: Iterable[NodeId],
+        awaited: Iterable[NodeId],
+        has_locks: Callable[[NodeId], bool],
     ) -> None:
         self.term = term
         self.table = LockTable()
         self._has_locks = has_locks
         self._unapplied = Unapplied(last_index)
         self._awaited = set(awaited)
-        self._grace_ticks = GRACE_TICKS
+        self._undeclared = set(members)
+        self._ticks = 0
+        self._postponed: dict[int, tuple[NodeId, _Client, Acquire]] = {}
+        """By process id, the requests for advisory locks that came while `_undeclared` was not empty."""
+        self._revoking: dict[NodeId, int] = {}
+        """The nodes that have been silent since their revocation was proposed, with the tick of the proposal."""
+        self._revocations: list[Revocation] = []
         self._early: list[tuple[NodeId, _Client, Operation]] = []
         """The operations that came while declarations were missing."""
         self._clients: dict[NodeId, _Client] = {}
@@ -92,7 +122,8 @@ class LockManager:
     @property
     def needs_ticks(self) -> bool:
         """Whether anything can expire."""
-        return bool(self._awaited or self._by_session)
+        is_counting = self._undeclared and self._ticks < SILENCE_TICKS
+        return bool(self._awaited or self._by_session or self._postponed or is_counting)
 
     def owners(self) -> list[Owner]:
         """All sessions that hold locks or wait."""
@@ -105,14 +136,15 @@ class LockManager:
         if message.term != self.term:
             return
         client = self._clients.get(node)
-        if message.number == 0 and (client is None or client.epoch != message.epoch):
+        if message.number == 0 and (client is None or is_later(message.epoch, client.epoch)):
             self._drop(node)
             client = self._clients[node] = _Client(message.epoch)
         if client is None or client.epoch != message.epoch or message.number > client.received:
             self._outbox.append((node, LockAnswers(message.epoch, None, 0, [])))
         elif message.number == client.received:
             client.received += 1
-            client.patience = SILENCE_TICKS
+            client.silence, client.is_cut_off = 0, False
+            self._revoking.pop(node, None)
             client.is_due |= not message.operations
             for operation in message.operations:
                 if self._awaited and not isinstance(operation, Hold):
@@ -121,12 +153,17 @@ class LockManager:
                     self._operate(node, client, operation)
             if self._awaited:
                 self._stop_awaiting({node})
+            if self._undeclared:
+                self._know(node)
 
     def _operate(self, node: NodeId, client: _Client, operation: Operation) -> None:
         match operation:
+            case Acquire(holder, _, locks) if self._undeclared and any(key[:1] == ADVISORY for key in locks):
+                self._postponed[holder.pid] = node, client, operation
             case Acquire(holder):
                 self.table.acquire(self._owner(node, client, holder), operation)
             case Release(pid, kept):
+                self._postponed.pop(pid, None)
                 if (owner := client.owners.get(pid)) is not None:
                     self.table.release(owner, kept)
                     if not owner.held:
@@ -159,7 +196,7 @@ class LockManager:
         client = self._clients.pop(node, None)
         if client is not None:
             for owner in list(client.owners.values()):
-                self.table.release(owner)
+                self.table.release(owner, dict.fromkeys(owner.held, 0))
                 self._forget(client, owner)
             self.table.granted = [each for each in self.table.granted if each[0].node != node]
             self.table.answers = [each for each in self.table.answers if each[0].node != node]
@@ -168,25 +205,56 @@ class LockManager:
         self._awaited = self._awaited - nodes
         if not self._awaited:
             early, self._early = self._early, []
-            for node, client, operation in early:
-                if self._clients.get(node) is client:
-                    self._operate(node, client, operation)
+            self._operate_all(early)
+
+    def _operate_all(self, operations: Iterable[tuple[NodeId, _Client, Operation]]) -> None:
+        for node, client, operation in operations:
+            if self._clients.get(node) is client:
+                self._operate(node, client, operation)
 
     def link_broke(self, node: NodeId) -> None:
         """The node may be dead."""
         if (client := self._clients.get(node)) is not None:
-            client.patience = min(client.patience, BROKEN_TICKS)
+            client.is_cut_off = True
         self._stop_awaiting({node})
 
     def tick(self) -> None:
         """Count the time for declarations, and the silence of nodes with locks."""
-        self._grace_ticks -= 1
-        if self._grace_ticks <= 0:
+        self._ticks += 1
+        if self._ticks >= GRACE_TICKS:
             self._stop_awaiting(self._awaited)
+        silent = set(self._undeclared) if self._postponed and self._ticks >= SILENCE_TICKS else set()
         for node, client in list(self._clients.items()):
-            client.patience -= bool(client.owners)
-            if client.patience <= 0:
-                self._drop(node)
+            client.silence += bool(client.owners)
+            if client.silence >= (BROKEN_TICKS if client.is_cut_off else SILENCE_TICKS):
+                if not client.has_advisory_locks():
+                    self._drop(node)
+                elif client.silence >= SILENCE_TICKS:
+                    silent.add(node)
+        for node in sorted(silent - self._revoking.keys()):
+            self._revoking[node] = self._ticks
+            self._revocations.append(Revocation(node, self._ticks))
+
+    # --- revocations --------------------------------------------------------------------------------------------------
+
+    def revocations(self) -> list[Revocation]:
+        """Take the revocations to propose. Each must be answered by `revoked`."""
+        revocations, self._revocations = self._revocations, []
+        return revocations
+
+    def revoked(self, revocation: Revocation, *, is_committed: bool) -> None:
+        """A revocation has its outcome. A node that has spoken meanwhile releases its locks itself."""
+        if self._revoking.get(revocation.node) == revocation.tick:
+            del self._revoking[revocation.node]
+            if is_committed:
+                self._drop(revocation.node)
+                self._know(revocation.node)
+
+    def _know(self, node: NodeId) -> None:
+        self._undeclared.discard(node)
+        if not self._undeclared:
+            postponed, self._postponed = self._postponed, {}
+            self._operate_all(postponed.values())
 
     # --- the gate -----------------------------------------------------------------------------------------------------
 
@@ -202,7 +270,7 @@ class LockManager:
         offered, self._offered = self._offered, {}
         for id_, each in offered.items():
             command = commit_of(each.proposal.payload) if self.table else None
-            locks = None if command is None else in_the_way(self.table, command, self._owners_of(command))
+            locks = None if command is None else in_the_way(self.table, command, each.origin, self._owners_of(command))
             if locks and self._has_locks(each.origin):
                 self._turned_away.append((each.origin, TurnedAway(id_, locks)))
             else:
@@ -225,7 +293,8 @@ class LockManager:
             for owner in owners:
                 if owner.request is None:
                     self.table.release(owner)
-                    self._forget(self._clients[owner.node], owner)
+                    if not owner.held:
+                        self._forget(self._clients[owner.node], owner)
 
     def _owners_of(self, command: Commit) -> dict[Owner, None]:
         by_session = self._by_session

@@ -6,11 +6,19 @@ new leader, the client begins a new epoch, whose first message declares all that
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, ProposalId, SessionId, Term
 from mynode.mvcc.locks import Locks
+
+EPOCH_BITS: Final = 20
+"""The low bits of an epoch count. The others are chosen at random when the node starts."""
+
+
+def is_later(epoch: int, other: int) -> bool:
+    """Whether an epoch replaces another one: it is a later one of the same process, or one of a new process."""
+    return epoch > other or other - epoch >= 1 << EPOCH_BITS
 
 
 class Holder(Frozen):
@@ -37,7 +45,7 @@ class Acquire(Frozen, tag=1):
 
 
 class Release(Frozen, tag=2):
-    """Stop waiting, and keep only the given modes of the given keys. If `kept` is None, release everything."""
+    """Stop waiting, and keep only the given modes of the given keys. None keeps only the session modes."""
 
     pid: int
     kept: Locks | None

@@ -21,7 +21,7 @@ from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.mvcc.locks import CONFLICTS, FOR_KEY_SHARE, NOWAIT, Locks, Modes, covers
+from mynode.mvcc.locks import CONFLICTS, FOR_KEY_SHARE, NOWAIT, SESSION_MODES, Locks, Modes, covers
 from mynode.transactions.lock_messages import Acquire, Busy, Deadlocked, Holder, Queued
 
 _REORDERINGS: Final = 32
@@ -88,8 +88,8 @@ class LockTable:
         self._withdraw(owner)
         held, holders = owner.held, self._holders
         if kept is None:
-            kept, owner.held = dict.fromkeys(held, 0), {}  # The caller may still use the old dict.
-            held = dict(held)
+            kept = dict.fromkeys(held, SESSION_MODES)
+            held = owner.held = dict(held)  # The caller may still use the old dict.
         for key, modes in kept.items():
             if key not in held:
                 continue

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from datetime import datetime
 from functools import partial
-from typing import Annotated, Final, Protocol, TypeAlias
+from typing import Annotated, Any, Final, Protocol, TypeAlias
 
 from msgspec import Meta
 
@@ -48,6 +48,16 @@ class BackendRow(Frozen):
     held_bytes: int
 
 
+class Advisory(Protocol):
+    """See `transactions.advisory.AdvisoryLocks`."""
+
+    def lock(self, key: bytes, modes: int) -> Generator[Any, Any, bool]:
+        """Take a lock."""
+
+    def unlock(self, key: bytes, mode: int) -> bool:
+        """Release a lock."""
+
+
 class SessionBackend(Protocol):
     """The session that runs the statement; see `session.backends.Backend`."""
 
@@ -64,6 +74,12 @@ class SessionBackend(Protocol):
 
     def channels(self) -> list[str]:
         """The channels on which the session listens."""
+
+    def advisory(self) -> Advisory:
+        """The session's advisory locks."""
+
+    def unlock_all(self) -> None:
+        """Release those of the session level."""
 
 
 class BackendContext(Protocol):

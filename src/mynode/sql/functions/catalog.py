@@ -415,7 +415,6 @@ CATALOG: Final = (
     ),
     _asking("pg_my_temp_schema", (), OID, lambda context: context.facts().temporary_schemas()[0]),
     Function("pg_stat_get_numscans", (OID,), BIGINT, lambda _: 0),
-    Function("pg_advisory_unlock_all", (), TEXT, lambda: ""),
     *(Function("pg_size_pretty", (type_,), TEXT, _size_pretty) for type_ in (BIGINT, NUMERIC)),
     *(
         _asking("pg_relation_size", (type_, *more), BIGINT, _own_size)

@@ -28,6 +28,7 @@ from functools import lru_cache
 from typing import Final
 
 from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionError
+from mynode.sql.functions.advisory_locks import ADVISORY_LOCKS
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import extreme_of_enum
 from mynode.sql.functions.arithmetic import ARITHMETIC
@@ -122,6 +123,7 @@ FUNCTIONS: Final = (
     *SERIES,
     *SLEEPING,
     *BACKENDS,
+    *ADVISORY_LOCKS,
     *JSON_VALUES,
     *JSON_READING,
     *JSON_QUERIES,

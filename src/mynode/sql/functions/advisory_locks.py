@@ -1,0 +1,45 @@
+"""`pg_advisory_lock` and its relatives. `transactions.advisory` has the locks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from itertools import product
+from typing import Final
+
+from mynode.base.pausing import in_place
+from mynode.mvcc.keyspace import advisory_key
+from mynode.mvcc.locks import EXCLUSIVE, NOWAIT, SESSION_EXCLUSIVE, SESSION_SHARE, SHARE, Modes
+from mynode.sql.functions.backends import BackendContext
+from mynode.sql.functions.function import Function
+from mynode.values.types import BIGINT, BOOLEAN, INTEGER, VOID
+
+_VOLATILE: Final = partial(Function, takes_context=True, volatile=True)
+
+
+def _lock(modes: Modes, context: BackendContext, *numbers: int) -> bool | str:
+    context.transaction.notes.is_explicit = True
+    is_held = in_place(context.backend().advisory().lock(advisory_key(context.transaction.database, numbers), modes))
+    return is_held if modes & NOWAIT else ""
+
+
+def _unlock(mode: Modes, context: BackendContext, *numbers: int) -> bool:
+    return context.backend().advisory().unlock(advisory_key(context.transaction.database, numbers), mode)
+
+
+def _unlock_all(context: BackendContext) -> str:
+    context.backend().unlock_all()
+    return ""
+
+
+def _functions() -> Iterator[Function]:
+    kinds = ("", SESSION_EXCLUSIVE, EXCLUSIVE), ("_shared", SESSION_SHARE, SHARE)
+    for arguments, (suffix, of_session, of_transaction) in product(((BIGINT,), (INTEGER, INTEGER)), kinds):
+        for name, mode in (f"lock{suffix}", of_session), (f"xact_lock{suffix}", of_transaction):
+            yield _VOLATILE(f"pg_advisory_{name}", arguments, VOID, partial(_lock, mode))
+            yield _VOLATILE(f"pg_try_advisory_{name}", arguments, BOOLEAN, partial(_lock, mode | NOWAIT))
+        yield _VOLATILE(f"pg_advisory_unlock{suffix}", arguments, BOOLEAN, partial(_unlock, of_session))
+    yield _VOLATILE("pg_advisory_unlock_all", (), VOID, _unlock_all)
+
+
+ADVISORY_LOCKS: Final = tuple(_functions())

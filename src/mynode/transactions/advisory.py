@@ -1,0 +1,193 @@
+"""Advisory locks: what a session holds, and why no two sessions hold the same.
+
+They wait in the same lock table as all others. But they protect no data that validation could check, so a lost one must
+not go unnoticed. Each node therefore has a *revocation record* in the replicated state:
+
+1. A leader gives away the advisory locks that a node has, or may have, only after it has written that node's record.
+2. A session's locks count only while the record is unchanged since before it asked for them. A fresh view shows this
+   after each grant, each statement looks at its own view, and each commit reads the record.
+3. A node that does not hear from a leader ends its holders' connections, before a leader would write the record.
+4. The gate turns a holder's commit away if it arrives after the locks were released.
+
+Rule 3 needs clocks that run, so a paused node can break it. The others need no clock.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final, TypeAlias
+
+from mynode.base.ids import NodeId, Version
+from mynode.base.sql_errors import AdvisoryLocksLostError
+from mynode.mvcc.keyspace import revocation_key
+from mynode.mvcc.locks import ALL_MODES, NOWAIT, SESSION_EXCLUSIVE, SESSION_MODES, Modes, covers
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.transactions.effects import Lock, OpenFreshView, OpenView, Steps, open_view
+from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.lock_messages import Busy, Release
+
+_Lock: TypeAlias = tuple[bytes, Modes]
+_LOST_HINT: Final = "Another session may hold them now. Take them again before you go on."
+
+
+def locks_lost() -> AdvisoryLocksLostError:
+    """The error for a session whose advisory locks were taken away."""
+    return AdvisoryLocksLostError("the session has lost its advisory locks", hint=_LOST_HINT)
+
+
+def is_revoked(view: ReadView, node: NodeId, since: Version) -> bool:
+    """Whether a leader has written the node's revocation record after this version."""
+    key = revocation_key(node)
+    return view.newest_exceeds(key, key + b"\0", since)
+
+
+class AdvisoryLocks:
+    """Those of one session. The locks that end with the transaction are in its `HeldLocks`, like any other.
+
+    A statement can run several times. So its calls count only for the current run, until `settle`.
+
+    Attributes:
+        since: a version from before the oldest request; None if the session has no advisory lock.
+        is_lost: whether the locks do not count any more. Anybody may set it, and `settle` releases them.
+        must_tell: whether the client still believes that it has locks. Its next statement fails.
+        is_granted: whether a lock was granted after the transaction's view was chosen.
+        warnings: for the running statement's client.
+    """
+
+    def __init__(self, node: NodeId, locks: HeldLocks) -> None:
+        self._node = node
+        self._locks = locks
+        self._of_transaction: set[bytes] = set()
+        self._of_session: set[_Lock] = set()
+        self._counts: Counter[_Lock] = Counter()
+        self._calls: Counter[_Lock] = Counter()
+        self._has_told = self._is_first_request = False
+        self.since: Version | None = None
+        self.is_lost = self.must_tell = self.is_granted = False
+        self.warnings: list[str] = []
+
+    @property
+    def is_used(self) -> bool:
+        """Whether statements must run alone, and be followed by `settle`."""
+        return self.since is not None or self.must_tell or bool(self.warnings)
+
+    @property
+    def outlast_transactions(self) -> bool:
+        """Whether the client relies on locks of the session level."""
+        return bool(self._of_session) or self.must_tell
+
+    @property
+    def is_holding(self) -> bool:
+        """Whether the session has an advisory lock, and not only a request."""
+        return self._has_any() and not self._is_first_request
+
+    def _has_any(self) -> bool:
+        return bool(self._of_session) or any(key in self._locks.held for key in self._of_transaction)
+
+    def _keys(self) -> set[bytes]:
+        return (self._of_transaction & self._locks.held.keys()) | {key for key, _ in self._of_session}
+
+    # --- the functions of SQL -----------------------------------------------------------------------------------------
+
+    def lock(self, key: bytes, modes: Modes) -> Steps[bool]:
+        """Take a lock. False if it is taken and `modes` has NOWAIT. Raises the errors of `Lock` and `check`."""
+        locks, mode, lasts = self._locks, modes & ~NOWAIT, modes & SESSION_MODES
+        while not ((key, mode) in self._of_session or (not lasts and covers(locks.held.get(key, 0), mode))):
+            is_first = not self._has_any()
+            if is_first or self.since is None:
+                self.since = (yield from open_view(OpenView(0))).version
+            mark, is_held, self._is_first_request = locks.mark(), False, is_first
+            try:
+                if isinstance((yield from self._request(key, modes)), Busy):
+                    return False
+                view = yield from open_view(OpenFreshView())
+                if not is_first:
+                    self.check(view)
+                is_held = not is_revoked(view, self._node, self.since)
+            finally:
+                self._is_first_request = False
+                if not is_held and lasts:
+                    self._release((key, mode))
+                elif not is_held:
+                    locks.release_to(mark)
+            self.is_granted = True
+        if lasts:
+            self._calls[key, mode] += 1
+        return True
+
+    def _request(self, key: bytes, modes: Modes) -> Steps[object]:
+        if not modes & SESSION_MODES:
+            self._of_transaction.add(key)
+            return (yield from self._locks.acquire({key: modes}))
+        self._of_session.add((key, modes & ~NOWAIT))
+        return (yield Lock(self._locks.holder(), {key: modes}, self._locks.timeout_ms))
+
+    def unlock(self, key: bytes, mode: Modes) -> bool:
+        """Undo one call of `lock` for the session. False if there is none."""
+        lock = key, mode
+        count = self._counts[lock] + self._calls[lock]
+        if not count:
+            name = "ExclusiveLock" if mode == SESSION_EXCLUSIVE else "ShareLock"
+            self.warnings.append(f"you don't own a lock of type {name}")
+            return False
+        self._calls[lock] -= 1
+        if count == 1:
+            self._release(lock)
+        return True
+
+    def unlock_all(self) -> None:
+        """Release all locks of the session level."""
+        for lock in sorted(self._of_session):
+            self._calls[lock] = -self._counts[lock]
+            self._release(lock)
+
+    def _release(self, lock: _Lock) -> None:
+        if lock in self._of_session:
+            self._of_session.remove(lock)
+            self._locks.releases.append((Release(self._locks.pid, {lock[0]: ALL_MODES & ~lock[1]}), True))
+
+    # --- statements and commits ---------------------------------------------------------------------------------------
+
+    def check(self, view: ReadView) -> None:
+        """Raises `AdvisoryLocksLostError` if the client relies on locks that it has lost."""
+        if self.since is not None and is_revoked(view, self._node, self.since) and self._has_any():
+            self.is_lost = True
+        if self.is_lost or self.must_tell:
+            self._has_told = True
+            raise locks_lost()
+
+    def view_of_grant(self) -> Steps[ReadView]:
+        """A view with everything that the earlier holders of the granted locks have committed."""
+        self.is_granted = False
+        return open_view(OpenView(0))
+
+    def fence(self, transaction: Transaction) -> None:
+        """Let the transaction commit only while the session has its locks. Raises the error of `check`."""
+        if self.since is not None and (keys := self._keys()):
+            self.check(transaction.view)
+            for key in (revocation_key(self._node), *sorted(keys)):
+                transaction.reads.add_key(key)
+
+    def run_again(self) -> None:
+        """Forget the calls of the statement's last run. Its locks stay, since the next run will ask for them."""
+        self._calls = Counter(dict.fromkeys(self._calls, 0))
+        self.warnings = []
+
+    def settle(self) -> None:
+        """Call this after a statement, and after `is_lost` was set. Then the transaction must have ended."""
+        if self._has_told:
+            self.must_tell = False
+        elif self.is_lost:
+            self.must_tell |= bool(self._of_session)
+        if self.is_lost:
+            self.unlock_all()
+        for lock, calls in self._calls.items():
+            self._counts[lock] += calls
+            if self._counts[lock] <= 0 or lock not in self._of_session:
+                del self._counts[lock]
+                self._release(lock)
+        self._calls, self.warnings, self.is_lost, self._has_told = Counter(), [], False, False
+        self._of_transaction = {key for key in self._of_transaction if key in self._locks.held}
+        if not (self._of_session or self._of_transaction):
+            self.since = None
