@@ -1,0 +1,117 @@
+"""Advisory locks across nodes, and through faults."""
+
+import pytest
+import trio
+
+from tests.support.waiting import users
+
+TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"
+LOST = "55L01"
+
+
+async def test_locks_of_the_session_count_their_calls_and_outlast_transactions(nursery, autojump_clock):
+    async with users(nursery) as (_, (a, b, c)):
+        await a("BEGIN", "SELECT pg_advisory_lock(1), pg_advisory_lock(1), pg_advisory_xact_lock(1)", "ROLLBACK")
+        assert await b("SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(0, 1)") == [(False, True)]
+        assert await c("CREATE DATABASE d", "SET database = d", "SELECT pg_try_advisory_lock(1)") == [True]
+        waiting = await b.waits("SELECT pg_advisory_lock(1)")
+        assert await a("SELECT pg_advisory_unlock(1)") == [True]
+        await waiting.goes_on()
+        assert await a("SELECT pg_advisory_unlock(1)") == [True]
+        assert await waiting.result() == [""]
+        result = await a.session.execute("SELECT pg_advisory_unlock(1)")
+        assert result.rows == [(False,)]
+        assert [each.message for each in result.notices] == ["you don't own a lock of type ExclusiveLock"]
+        assert await a("SET lock_timeout = 100", "SELECT pg_advisory_lock(1)") == "55P03"
+        await b("DISCARD ALL")
+        assert await a("SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(0, 1)") == [(True, True)]
+        waiting = await b.waits("SELECT pg_advisory_lock(1)")
+        a.session.close()
+        assert await waiting.result() == [""]
+
+
+async def test_locks_of_the_transaction_end_with_it_or_with_their_savepoint(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        taken = "SELECT n FROM generate_series(1, 3) AS n WHERE NOT pg_try_advisory_xact_lock(n)"
+        await a("SELECT pg_advisory_xact_lock(3)", "BEGIN", "SELECT pg_advisory_xact_lock_shared(1)", "SAVEPOINT s")
+        await a("SELECT pg_advisory_xact_lock(2), pg_advisory_lock(2)", "UPDATE t SET n = 1")
+        assert await b(taken) == [1, 2]
+        assert await c("SELECT pg_try_advisory_xact_lock_shared(1)") == [True]
+        await a("ROLLBACK TO s", "UPDATE t SET n = 2")
+        assert await b(taken) == [1, 2]
+        await a("COMMIT")
+        assert await b(taken) == [2]
+        await a("SELECT pg_advisory_unlock_all()")
+        assert await b(taken) == []
+
+
+@pytest.mark.parametrize("level", ["read committed", "serializable"])
+async def test_the_next_holder_sees_what_the_last_one_wrote(nursery, autojump_clock, level):
+    function = """CREATE FUNCTION add() RETURNS integer LANGUAGE plpgsql AS $$ DECLARE seen integer; BEGIN
+        PERFORM pg_advisory_xact_lock(1); SELECT max(id) INTO seen FROM t; RETURN seen; END $$"""
+    async with users(nursery, *TABLE, function, level=level) as (_, (a, b, c)):
+        await a("BEGIN", "SELECT pg_advisory_xact_lock(1)", "INSERT INTO t VALUES (2, 0)")
+        second = await b.waits("BEGIN", "SELECT pg_advisory_xact_lock(1)", "SELECT max(id) FROM t")
+        third = await c.waits("BEGIN", "SELECT add()")
+        await a("COMMIT")
+        assert await second.result() == [2]
+        assert await b("INSERT INTO t VALUES (3, 0)", "COMMIT") == []
+        assert await third.result() == [3]
+
+
+async def test_a_statement_that_runs_again_takes_its_lock_once(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = 1")
+        waiting = await b.waits("UPDATE t SET n = n + 1 WHERE pg_try_advisory_lock(id) RETURNING n")
+        await a("COMMIT")
+        assert await waiting.result() == [2]
+        assert await b("SELECT pg_advisory_unlock(1), pg_advisory_unlock(1)") == [(True, False)]
+
+
+async def test_a_deadlock_with_a_row_lock_is_found(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        await a("SELECT pg_advisory_lock(1)")
+        await b("BEGIN", "UPDATE t SET n = 1")
+        waiting = await a.waits("BEGIN", "UPDATE t SET n = 2")
+        assert await b("SELECT pg_advisory_lock(1)") == "40P01"
+        assert await waiting.result() == []
+
+
+async def test_a_holder_keeps_its_lock_when_the_leader_is_lost(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (cluster, (a, b, c)):
+        await a("SELECT pg_advisory_lock(2)")
+        await b("SELECT pg_advisory_lock(1)")
+        waiting = await c.waits("SELECT pg_advisory_lock(1)")
+        await cluster.kill(a.node)
+        await waiting.goes_on(10)
+        assert await b("UPDATE t SET n = 1", "SELECT pg_try_advisory_lock(2), pg_advisory_unlock(1)") == [(True, True)]
+        assert await waiting.result() == [""]
+        await cluster.start(a.node)
+        assert await a("UPDATE t SET n = 2") == LOST, "the session goes on with a new process"
+        assert await a("SELECT n FROM t") == [1]
+
+
+async def test_a_holder_that_is_cut_off_is_told_before_the_next_one_gets_the_lock(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (cluster, (a, b, c)):
+        await b("SELECT pg_advisory_lock(1)")
+        [holder] = cluster.nodes[b.node].standings.backends.by_pid.values()
+        waiting = await c.waits("SELECT pg_advisory_lock(1)")
+        cluster.network.partition([b.node], [a.node, c.node])
+        while holder.advisory().is_holding:
+            await waiting.goes_on(0.25)
+        assert await waiting.result(5) == [""]
+        cluster.network.heal()
+        assert await b("UPDATE t SET n = 1") == LOST
+
+
+@pytest.mark.parametrize("place", [0, 1], ids=["leader", "follower"])
+async def test_a_holder_that_was_paused_cannot_commit(nursery, autojump_clock, place):
+    async with users(nursery, *TABLE) as (cluster, everybody):
+        holder, other = everybody[place], everybody[2]
+        await holder("BEGIN", "SELECT pg_advisory_xact_lock(1)", "INSERT INTO t VALUES (2, 0)")
+        cluster.network.pause(holder.node)
+        with trio.fail_after(15):
+            assert await other("SELECT pg_advisory_lock(1)", "SELECT pg_advisory_unlock(1)") == [True]
+        cluster.network.resume(holder.node)
+        assert await holder("COMMIT") in ("40001", LOST, "57014")
+        assert await other("SELECT id FROM t") == [1]

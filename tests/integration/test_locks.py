@@ -1,0 +1,159 @@
+"""Row and table locks and the three levels, with one session on each node."""
+
+import pytest
+import trio
+
+from tests.support.waiting import users
+
+TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER UNIQUE)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
+CHILD = "CREATE TABLE child (parent INTEGER REFERENCES t)"
+ROW_MODES = ["KEY SHARE", "SHARE", "NO KEY UPDATE", "UPDATE"]
+
+
+@pytest.mark.parametrize(
+    ("level", "answer"), [("read committed", [12]), ("repeatable read", "40001"), ("serializable", "40001")]
+)
+async def test_a_writer_waits_and_then_follows_its_level(nursery, autojump_clock, level, answer):
+    async with users(nursery, *TABLE, level=level) as (_, (a, b, c)):
+        await b("BEGIN", "SELECT n FROM t WHERE id = 1")
+        await a("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
+        waiting = await b.waits("UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n")
+        assert await c("SELECT n FROM t WHERE id = 1") == [10]
+        await a("COMMIT")
+        assert await waiting.result() == answer
+
+
+@pytest.mark.parametrize(
+    ("level", "sees", "commit"),
+    [("read committed", [61], []), ("repeatable read", [60], []), ("serializable", [60], "40001")],
+)
+async def test_only_serializable_prevents_write_skew(nursery, autojump_clock, level, sees, commit):
+    async with users(nursery, *TABLE, level=level) as (_, (a, b, _)):
+        assert await b("BEGIN", "SELECT sum(n) FROM t", "SHOW transaction_isolation") == [level]
+        await a("BEGIN", "SELECT sum(n) FROM t", "UPDATE t SET n = 11 WHERE id = 1", "COMMIT")
+        assert await b("SELECT sum(n) FROM t") == sees
+        assert await b("UPDATE t SET n = 21 WHERE id = 2", "COMMIT") == commit
+
+
+async def test_row_modes_conflict_as_in_postgresql(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        for strength, held in enumerate(ROW_MODES):
+            await a("BEGIN", f"SELECT id FROM t WHERE id = 1 FOR {held}")
+            answers = [await b(f"SELECT id FROM t WHERE id = 1 FOR {mode} NOWAIT") for mode in ROW_MODES]
+            assert answers == [[1]] * (3 - strength) + ["55P03"] * (strength + 1)
+            await a("ROLLBACK")
+
+
+async def test_locks_hold_for_many_rows_in_sub_queries_and_in_views(nursery, autojump_clock):
+    many = "INSERT INTO t SELECT n, -n FROM generate_series(4, 3000) AS n"
+    async with users(nursery, *TABLE, many, "CREATE VIEW v AS SELECT id FROM t") as (_, (a, b, _)):
+        assert await a("BEGIN", "SELECT count(*) FROM (SELECT id FROM v WHERE id > 1 FOR UPDATE) AS q") == [2999]
+        assert await b("SELECT id FROM t FOR SHARE SKIP LOCKED") == [1]
+        waiting = await b.waits("UPDATE t SET n = 0 WHERE id = 3000")
+        await a("COMMIT")
+        assert await waiting.result() == []
+
+
+async def test_waiters_are_served_in_their_order(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR SHARE")
+        second = await b.waits("BEGIN", "UPDATE t SET n = 11 WHERE id = 1")
+        third = await c.waits("BEGIN", "SELECT n FROM t WHERE id = 1 FOR SHARE")
+        await a("COMMIT")
+        await second.result()
+        await third.goes_on()
+        await b("COMMIT")
+        assert await third.result() == [11]
+
+
+async def test_savepoints_errors_and_timeouts_release_locks(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        free = "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED"
+        await a("BEGIN", "DELETE FROM t WHERE id = 1", "SAVEPOINT s", "DELETE FROM t WHERE id = 2")
+        assert await b("SET lock_timeout = 100", "BEGIN", "DELETE FROM t WHERE id = 3", "DELETE FROM t") == "55P03"
+        assert await c(free) == [3]
+        await a("ROLLBACK TO s")
+        assert await c(free) == [2, 3]
+
+
+async def test_a_deadlock_across_nodes_fails_the_request_that_closes_it(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        for id_, user in enumerate((a, b, c), 1):
+            await user("BEGIN", f"UPDATE t SET n = n + 1 WHERE id = {id_}")
+        first = await a.waits("UPDATE t SET n = n + 1 WHERE id = 2")
+        second = await b.waits("UPDATE t SET n = n + 1 WHERE id = 3", "COMMIT")
+        assert await c("UPDATE t SET n = n + 1 WHERE id = 1") == "40P01"
+        assert (await second.result(), await first.result()) == ([], [])
+        assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [11, 22, 31]
+
+
+@pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
+@pytest.mark.parametrize(
+    ("first", "second", "error"),
+    [
+        ("INSERT INTO t VALUES (4, 40)", "INSERT INTO t VALUES (5, 40)", "23505"),
+        ("DELETE FROM t WHERE id = 1", "INSERT INTO child VALUES (1)", "23503"),
+        ("INSERT INTO child VALUES (1)", "DELETE FROM t WHERE id = 1", "23503"),
+        ("INSERT INTO t VALUES (4, NULL)", "ALTER TABLE t ALTER n SET NOT NULL", "23502"),
+    ],
+)
+async def test_a_race_gives_the_error_of_its_constraint(nursery, autojump_clock, first, second, error, end):
+    async with users(nursery, *TABLE, CHILD) as (_, (a, b, _)):
+        await a("BEGIN", first)
+        waiting = await b.waits("BEGIN", second, "COMMIT")
+        await a(end)
+        assert await waiting.result() == (error if end == "COMMIT" else [])
+
+
+async def test_a_table_lock_stops_writers_but_not_readers(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        await a("BEGIN", "LOCK TABLE t IN SHARE MODE")
+        waiting = await b.waits("INSERT INTO t VALUES (4, 40)")
+        assert await c("SELECT count(*) FROM t") == [3]
+        assert await c("BEGIN", "LOCK TABLE t IN EXCLUSIVE MODE NOWAIT") == "55P03"
+        await a("COMMIT")
+        assert await waiting.result() == []
+
+
+@pytest.mark.parametrize("level", ["read committed", "serializable"])
+async def test_a_long_update_finishes_beside_writers(nursery, autojump_clock, level):
+    many = "CREATE TABLE big AS SELECT id, 0 AS n FROM generate_series(1, 500) AS id"
+    async with users(nursery, many, "CREATE UNIQUE INDEX ON big (id)", level=level) as (_, (a, b, c)):
+        written, is_done = [], False
+
+        async def write(user):
+            while not is_done:
+                written.append(await user(f"UPDATE big SET n = n + 1 WHERE id = {len(written) % 500 + 1}"))
+
+        async with trio.open_nursery() as writers:
+            writers.start_soon(write, a)
+            writers.start_soon(write, b)
+            while len(written) < 5:
+                await c("SELECT 1 FROM big LIMIT 1")
+            assert await c("UPDATE big SET n = n + 1000") == []
+            is_done = True
+        assert written == [[]] * len(written)
+        assert await c("SELECT sum(n) FROM big") == [500_000 + len(written)]
+
+
+async def test_locks_and_queues_survive_the_leader(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (cluster, (a, b, c)):
+        await a("BEGIN", "UPDATE t SET n = 21 WHERE id = 2")
+        await b("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
+        waiting = await c.waits("BEGIN", "UPDATE t SET n = n + 1 WHERE id < 3", "COMMIT")
+        await cluster.kill(a.node)
+        await waiting.goes_on(8)
+        assert await b("COMMIT") == []
+        assert await waiting.result() == []
+        assert await b("SELECT n FROM t ORDER BY id") == [12, 21, 30]
+
+
+async def test_a_holder_that_is_cut_off_loses_its_locks_but_no_update_is_lost(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (cluster, (a, b, c)):
+        await b("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
+        cluster.network.partition([b.node], [a.node, c.node])
+        waiting = await c.waits("UPDATE t SET n = n + 2 WHERE id = 1 RETURNING n")
+        assert await waiting.result(6) == [12]
+        cluster.network.heal()
+        assert await b("COMMIT") == "40001"
+        assert await c("SELECT n FROM t WHERE id = 1") == [12]
