@@ -1,4 +1,4 @@
-"""Removes columns, aggregates and sub-queries that nothing uses.
+"""Removes columns, aggregates and sub-queries that nothing uses. Calls of volatile functions stay, for their effects.
 
     SELECT total FROM (SELECT a, sum(b) AS total, max(c || d) FROM t GROUP BY a) AS groups   becomes
     SELECT total FROM (SELECT a, sum(b) AS total FROM t GROUP BY a) AS groups
@@ -15,7 +15,7 @@ from typing import Final, TypeAlias, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
-from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of
+from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns
 from mynode.values.types import SHORT_TYPES
 
@@ -83,7 +83,7 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
 
 def _project(node: plan.Project, wanted: Wanted) -> plan.QueryNode:
     pairs = with_pauses(zip(node.values, node.columns, strict=True))
-    kept = [(value, column) for value, column in pairs if column in wanted]
+    kept = [(value, column) for value, column in pairs if column in wanted or is_volatile(value)]
     if not kept:
         return _pruned(node.input, frozenset())
     values = tuple(value for value, _ in kept)
