@@ -157,3 +157,12 @@ async def test_a_holder_that_is_cut_off_loses_its_locks_but_no_update_is_lost(nu
         cluster.network.heal()
         assert await b("COMMIT") == "40001"
         assert await c("SELECT n FROM t WHERE id = 1") == [12]
+
+
+async def test_workers_take_different_jobs_by_index(nursery, autojump_clock):
+    jobs = "INSERT INTO t SELECT n, 10 * n FROM generate_series(4, 300) AS n"
+    take = "DELETE FROM t WHERE id IN (SELECT id FROM t ORDER BY n LIMIT 2 FOR UPDATE SKIP LOCKED) RETURNING id"
+    async with users(nursery, *TABLE, jobs, level="serializable") as (_, everybody):
+        assert [await user("BEGIN", take) for user in everybody] == [[1, 2], [3, 4], [5, 6]]
+        assert [await user("COMMIT") for user in everybody] == [[], [], []]
+        assert "Seq Scan" not in "".join(await everybody[0](f"EXPLAIN {take}"))

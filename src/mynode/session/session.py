@@ -288,7 +288,7 @@ class Session:
         standing, sql = self.standing, request.sql
         if request.is_retry or request.more or request.portal or not request.timeout_ms or standing.temporary:
             return None
-        if request.state is not None or request.declared is not None or standing.is_tracing or standing.needs_defaults:
+        if request.state is not None or request.declared is not None or standing.is_tracing:
             return None
         if standing.advisory.is_used:
             return None

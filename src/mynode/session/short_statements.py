@@ -87,6 +87,12 @@ class ShortStatements:
         """The steps of a statement. They return its only reply, or None if it must run alone."""
         block = self._standing.block
         try:
+            if self._standing.needs_defaults and block is None:
+                view = yield from open_view(OpenView(request.floor))
+                self._standing.take_defaults(view, self._engine.catalog(view))
+                self._standing.locks.timeout_ms = self._standing.state.settings.lock_timeout_ms
+                if self._standing.is_tracing:
+                    return None
             if block is None and counts.kind == "select":
                 view = yield from open_view(_FRESH)
                 return self._read(request, counts, view, shared)

@@ -24,6 +24,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mynode.sql import plan
+from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
     Call,
@@ -36,8 +37,9 @@ from mynode.sql.plan.expressions import (
     conjunction,
     conjuncts,
     is_nullable,
+    walk,
 )
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
 
 
 def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
@@ -73,10 +75,10 @@ def _joined(node: plan.QueryNode, conditions: list[Expression], used_above: set[
 
 
 def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
-    if node.column.deferred or is_volatile_plan(node.subquery):
-        return None
     outer = frozenset(node.input.columns)
     is_correlated = bool(outer_columns(node.subquery) & outer)
+    if node.column.deferred or (is_volatile_plan(node.subquery) and (is_correlated or not _only_locks(node.subquery))):
+        return None
     tests: tuple[Expression, ...] = ()
     source = _only_existence(node.subquery)
     if isinstance(node.question, plan.AnyMatch):
@@ -96,6 +98,14 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     right, conditions = found
     kind = plan.JoinKind.ANTI if negated else plan.JoinKind.SEMI
     return plan.Join(kind, node.input, right, conjunction((*tests, *conditions)))
+
+
+def _only_locks(node: plan.QueryNode) -> bool:
+    """Whether nothing in the sub-query is volatile but its FOR UPDATE, which returns the same rows in each run."""
+    calls = (each for part in nodes(node) for top in expressions(part) for each in walk(top) if isinstance(each, Call))
+    return all(call.function is LOCK_ROW or not call.function.volatile for call in calls) and not any(
+        isinstance(part, plan.FunctionRows) for part in nodes(node)
+    )
 
 
 def _equalities(question: plan.AnyMatch, values: Sequence[Expression], *, negated: bool) -> tuple[Call, ...] | None:

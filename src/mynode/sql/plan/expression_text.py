@@ -33,6 +33,7 @@ from mynode.sql.plan.expressions import (
     SortKey,
     WindowCall,
 )
+from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.syntax.ast.windows import Exclusion
 from mynode.values.documents import Json
 from mynode.values.text import format_text
@@ -51,7 +52,7 @@ def describe(expression: Expression) -> str:
         case Constant():
             return literal(expression.value)
         case ColumnValue():
-            return expression.column.name
+            return "row_key" if expression.column.name == ROW_KEY else expression.column.name
         case OuterValue():
             source, name = expression.column.source, expression.column.name
             return name if source is None else f"{source}.{name}"
