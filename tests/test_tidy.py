@@ -31,6 +31,7 @@ _UNFINISHED = re.compile(r"\b(?:TO" + r"DO|FIX" + r"ME|XX" + r"X|HA" + r"CK)\b")
 _SWALLOWED = re.compile(r"except(?: Exception| BaseException)?:\s*(?:#[^\n]*)?\n\s+pass\b")
 _CODE_NAME = re.compile(r"`((?:mynode|tests)(?:\.\w+)+)(?:\([^`]*\))?`")
 _OWN_IMPORT = re.compile(r"^(?:from|import) ((?:mynode|tests)[\w.]*)", re.MULTILINE)
+_LINK = re.compile(r"\]\(([\w./-]*)(?:#([\w-]+))?\)")
 _PATH = re.compile(r"`((?:src|tests|docs|protos)/[\w./-]+)`")
 
 
@@ -93,6 +94,21 @@ def test_names_of_code_in_the_documents_exist() -> None:
         missing += [f"{relative(path)}: {name}" for name in sorted(names) if not exists(name)]
         missing += [f"{relative(path)}: {place}" for place in _PATH.findall(text) if not (ROOT / place).exists()]
     assert missing == []
+
+
+def test_links_between_the_documents_lead_somewhere() -> None:
+    broken = []
+    for path in DOCUMENTS:
+        for page, anchor in _LINK.findall(path.read_text("utf-8")):
+            target = path.parent / page if page else path
+            if not target.exists() or (anchor and anchor not in anchors(target)):
+                broken.append(f"{relative(path)}: {page}#{anchor}")
+    assert broken == []
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall("^#+ (.*)$", page.read_text("utf-8"), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def exists(name: str) -> bool:

@@ -1,4 +1,4 @@
-"""docs/sql.md says what happens: its examples run in their order, its list of reserved words is the parser's."""
+"""The SQL reference says what happens: its examples run in their order, its list of reserved words is the parser's."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from mynode.values.types import Value
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 DOCS = Path(__file__).parents[3] / "docs"
-REFERENCE = (DOCS / "sql.md").read_text()
+INDEX = (DOCS / "sql.md").read_text()
+PAGES = [DOCS / "differences.md", *sorted(DOCS.glob("sql/*.md"))]
 
 
 def answer(session: LocalSession, sql: str) -> list[str]:
@@ -32,7 +33,7 @@ def shown(value: Value) -> str:
     return "NULL" if value is None else format_text(value)
 
 
-def examples(page: str = REFERENCE) -> list[tuple[str, list[str]]]:
+def examples(page: str) -> list[tuple[str, list[str]]]:
     """The statements of the page, each with the comments that follow it."""
     found: list[tuple[str, list[str]]] = []
     for block in re.findall(r"^```sql\n(.*?)^```", page, re.DOTALL | re.MULTILINE):
@@ -44,41 +45,24 @@ def examples(page: str = REFERENCE) -> list[tuple[str, list[str]]]:
     return found
 
 
-@pytest.mark.parametrize("page", [DOCS / "sql.md", *sorted(DOCS.glob("sql/*.md"))], ids=lambda page: page.stem)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_the_examples_answer_what_the_page_says(page: Path) -> None:
     session = SessionDatabase().session()
-    for statement, expected in examples(page.read_text()):
+    for statement, expected in examples(INDEX + page.read_text()):
+        assert [token.symbol for token in tokenize(statement)][-2:] == [";", END]
         assert (statement, answer(session, statement)) == (statement, expected)
 
 
-def test_the_page_names_every_refused_statement() -> None:
+def test_the_differences_name_every_refused_statement() -> None:
+    differences = (DOCS / "differences.md").read_text()
     for statement, (_, instead) in REFUSED.items():
-        assert f"| `{statement}` | {instead or ''} |" in REFERENCE
+        assert f"| `{statement}` | {instead or ''} |" in differences
 
 
-def test_each_example_is_one_statement_in_one_line() -> None:
-    assert len(examples()) > 35
-    for statement, _ in examples():
-        symbols = [token.symbol for token in tokenize(statement)]
-        assert symbols[-2:] == [";", END]
-
-
-def test_the_contents_name_every_section() -> None:
-    sections = [re.sub("[`,]", "", line[3:]) for line in REFERENCE.splitlines() if line.startswith("## ")]
-    contents = REFERENCE.split("\n## ")[0]
-    linked = re.findall(r"\[([^]]+)\]\(#([a-z_-]+)\)", contents)
-    assert [re.sub("[`,]", "", name) for name, _ in linked] == sections
-    assert [anchor for _, anchor in linked] == [section.lower().replace(" ", "-") for section in sections]
+def test_the_index_names_every_page() -> None:
+    assert [page.name for page in PAGES if f"]({page.relative_to(DOCS)})" not in INDEX] == []
 
 
 def test_the_reserved_words_are_those_of_the_parser() -> None:
-    listed = REFERENCE.split("<!-- reserved words")[1].split("## Types")[0]
+    listed = (DOCS / "sql/syntax.md").read_text().split("<!-- reserved words")[1]
     assert set(re.findall("`([A-Z_]+)`", listed)) == RESERVED | FUNCTION_ONLY
-
-
-def test_the_contents_lead_to_headings() -> None:
-    headings = re.findall("^## (.*)$", REFERENCE, re.MULTILINE)
-    links = re.findall(r"\[([^]]+)\]\(#([a-z0-9_-]+)\)", REFERENCE.split("## Lexical rules")[0])
-    anchors = [re.sub("[^a-z0-9 _-]", "", heading.lower()).replace(" ", "-") for heading in headings]
-    assert len(links) > 20
-    assert set(links) <= set(zip(headings, anchors, strict=True))

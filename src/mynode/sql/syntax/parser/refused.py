@@ -1,6 +1,6 @@
 """Statements that PostgreSQL has and this database does not, and what to use instead.
 
-docs/sql.md has the same table.
+docs/differences.md has the same table.
 """
 
 from __future__ import annotations
