@@ -15,6 +15,7 @@ from mynode.base.pausing import Errand
 from mynode.base.remote_errors import error_from_wire
 from mynode.relation.counter_records import CounterErrand, Grant, ReturnNumbers, SequenceState
 from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.lock_questions import Blockers, LockList, LockQuestion
 
 FIRST_TAG: Final = 100
 _Number: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
@@ -66,8 +67,8 @@ class Signalled(Frozen, tag="signalled"):
     was_found: bool
 
 
-PeerErrand: TypeAlias = CounterErrand | ReturnNumbers | ListBackends | SignalBackend
-Result: TypeAlias = BackendList | Signalled | Grant | SequenceState | NotHere | Failed
+PeerErrand: TypeAlias = CounterErrand | ReturnNumbers | ListBackends | SignalBackend | LockQuestion
+Result: TypeAlias = BackendList | Signalled | LockList | Blockers | Grant | SequenceState | NotHere | Failed
 
 
 class ErrandRequest(Frozen, tag=100):

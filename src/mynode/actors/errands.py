@@ -1,6 +1,6 @@
 """errands: carries out what functions ask of the cluster in the middle of a statement (`base.pausing.wait_for`).
 
-    nextval ─► wait_for ─► sql_session ─► errands ─── ErrandRequest ──► errands ─► numbers      on the leader
+    nextval ─► wait_for ─► sql_session ─► errands ─── ErrandRequest ──► errands ─► numbers, locks      on the leader
                                                   ◄── ErrandResponse ──
 
 The requests and responses that wait together share a frame. Either can be lost, so the asker has a time limit.
@@ -36,12 +36,13 @@ from mynode.actors.errand_messages import (
 from mynode.actors.links import PeerLinks
 from mynode.actors.mailbox import Inbox, Reply
 from mynode.actors.numbers import DrawTask, NumbersActor, NumberTask
+from mynode.actors.protocol import LocksMessage, LookAtLocks
 from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_PEERS, MAX_SESSIONS
+from mynode.base.limits import MAX_PEERS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.base.pausing import Errand, wait_for
 from mynode.raft.effects import LeaderChange
 from mynode.relation.counter_records import (
@@ -55,6 +56,7 @@ from mynode.relation.counter_records import (
 )
 from mynode.session.backends import Backends, node_of
 from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList, LockQuestion
 from mynode.sql.functions.sleeping import Sleep
 
 ANSWER_PATIENCE_S: Final = 2.0
@@ -95,6 +97,7 @@ class ErrandsActor:
 
     Args:
         is_available: returns whether all members understand errands.
+        has_locks: whether a node's release of MyNode takes part in locking.
 
     Invariant: `_asked` has the requests to other nodes that have no response yet.
     """
@@ -107,6 +110,8 @@ class ErrandsActor:
         links: PeerLinks,
         leader: AsyncValue[LeaderChange | None],
         is_available: Callable[[], bool],
+        locks: Inbox[LocksMessage],
+        has_locks: Callable[[NodeId], bool],
         members: Callable[[], Iterable[NodeId]],
         backends: Backends,
         now: Callable[[], datetime],
@@ -123,6 +128,8 @@ class ErrandsActor:
         self.numbers = NumbersActor(access=access, leader=leader, random=random)
         self.is_available = is_available
         self.take = self.numbers.take
+        self._locks = locks
+        self._has_locks = has_locks
         self._members = members
         self._backends = backends
         self._now = now
@@ -140,6 +147,11 @@ class ErrandsActor:
                 return await trio.sleep(seconds)
             case TakeNumbers() | ReadState() | WriteState():
                 return await self._ask_leader(errand)
+            case ListLocks() | FindBlockers():
+                return await self._ask_leader(errand)
+            case ListWaits():
+                waits = await self._ask_about_locks(errand)
+                return waits if isinstance(waits, LockList) else None
             case ListBackends():
                 return await self._list_backends(errand)
             case SignalBackend(pid):
@@ -187,14 +199,22 @@ class ErrandsActor:
         elif (change := self._leader.value) is not None and change.leader is not None:
             self._inbox.post(_Ask(change.leader, returned, None))
 
-    async def _ask_leader(self, errand: CounterErrand) -> Result:
+    async def _ask_about_locks(self, question: LockQuestion) -> Result:
+        leader = None if self._leader.value is None else self._leader.value.leader
+        if leader is not None and not self._has_locks(leader):
+            return Blockers() if isinstance(question, FindBlockers) else LockList()
+        return _NOT_HERE if leader is None else await self._ask(leader, question)
+
+    async def _ask_leader(self, errand: CounterErrand | LockQuestion) -> Result:
         """Ask until a leader answers. Only the last request counts, so an earlier one cannot take effect after it."""
         deadline = trio.current_time() + OUTCOME_PATIENCE_S
         was_sent = False
         try:
             while trio.current_time() < deadline:
                 result: Result = _NOT_HERE
-                if not self.is_available():
+                if isinstance(errand, LockQuestion):
+                    result = await self._ask_about_locks(errand)
+                elif not self.is_available():
                     result = await self._draw(errand) if isinstance(errand, TakeNumbers) else result
                 elif (change := self._leader.value) is not None and change.leader is not None:
                     was_sent = True
@@ -206,8 +226,9 @@ class ErrandsActor:
                     return result
                 await trio.sleep(_ASK_AGAIN_S)
                 await self._access.open_fresh_view()  # This waits for a leader, and fails without a quorum.
+            subject = "the locks" if isinstance(errand, LockQuestion) else "the sequence"
             raise NoQuorumError(
-                "no quorum: the leader did not answer for the sequence in time",
+                f"no quorum: the leader did not answer for {subject} in time",
                 hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
             )
         except MyNodeError as error:
@@ -281,7 +302,7 @@ class ErrandsActor:
                 outgoing[receiver].append(response)
             case _LeaderChanged():
                 leader = self._leader.value and self._leader.value.leader
-                self._give_up(lambda ask: isinstance(ask.errand, CounterErrand) and ask.node != leader)
+                self._give_up(lambda ask: isinstance(ask.errand, CounterErrand | LockQuestion) and ask.node != leader)
             case _:
                 assert_never(message)
 
@@ -301,5 +322,8 @@ class ErrandsActor:
             answer(BackendList(tuple(self._backends.rows(errand.pid, self._now()))))
         elif isinstance(errand, SignalBackend):
             answer(Signalled(self._backends.signal(errand.pid, errand.terminates)))
+        elif isinstance(errand, LockQuestion):
+            if len(self._locks) >= PEER_INBOX_MESSAGES or not self._locks.post(LookAtLocks(errand, answer)):
+                answer(_NOT_HERE)
         elif not self.numbers.inbox.post(NumberTask(errand, answer)):
             answer(_NOT_HERE)

@@ -11,6 +11,7 @@ from typing import Final, assert_never
 import trio
 
 from mynode.actors.alarms import Alarms
+from mynode.actors.errand_messages import NotHere
 from mynode.actors.links import PeerLinks
 from mynode.actors.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.protocol import (
@@ -22,6 +23,7 @@ from mynode.actors.protocol import (
     LockAsk,
     LocksFromPeer,
     LocksMessage,
+    LookAtLocks,
     NewLeader,
     OfferProposals,
     ProposalTurnedAway,
@@ -57,6 +59,7 @@ from mynode.transactions.lock_messages import (
     Queued,
     TurnedAway,
 )
+from mynode.transactions.lock_report import report
 
 TICK_S: Final = 0.25
 """The unit of the lock manager's times. There are no ticks while nobody holds a lock."""
@@ -163,6 +166,8 @@ class LocksActor:
             case Unlock(releases):
                 for release, is_urgent in releases:
                     self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
+            case LookAtLocks(question, answer):
+                answer(report(manager, question) if manager is not None and manager.is_open else NotHere())
             case LocksFromPeer(sender, received):
                 self._unreachable.discard(sender)
                 self._receive(sender, received)

@@ -42,6 +42,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import trio
 
 from mynode.actors.connection import Connection
+from mynode.actors.errand_messages import Result
 from mynode.actors.mailbox import Forwarded, Reply
 from mynode.actors.ports import PeerMessage, Refuse
 from mynode.base.errors import MyNodeError
@@ -57,6 +58,7 @@ from mynode.raft.membership import Membership, MembershipChange
 from mynode.raft.messages import Entry, Message
 from mynode.session.api import SessionRequest, StatementRequest
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
+from mynode.sql.functions.lock_questions import LockQuestion
 from mynode.storage.raft_log import RaftLog
 from mynode.transactions.effects import Lock
 from mynode.transactions.lock_messages import Busy, LockAnswers, LockRequests, Release, TurnedAway
@@ -327,6 +329,13 @@ class Unlock(Frozen):
     releases: list[tuple[Release, bool]]
 
 
+class LookAtLocks(Frozen):
+    """From errands. The answer is `NotHere` unless this node has the cluster's lock table."""
+
+    question: LockQuestion
+    answer: Callable[[Result], object]
+
+
 class LocksFromPeer(Frozen):
     """A message of another node's lock client or lock manager."""
 
@@ -364,6 +373,7 @@ class WakeUp(Frozen):
 LocksMessage: TypeAlias = (
     LockAsk
     | Unlock
+    | LookAtLocks
     | LocksFromPeer
     | OfferProposals
     | Appended

@@ -126,6 +126,8 @@ MAX_ROW_LOCKS: Final = 200_000
 """A transaction that needs more locks on rows and unique keys locks their whole tables instead."""
 MAX_ADVISORY_LOCKS: Final = 20_000
 """For all sessions of a node together, so that it can declare them in one message."""
+MAX_LISTED_LOCKS: Final = 50_000
+"""Rows of `pg_locks`."""
 LOCKS_PER_REQUEST: Final = 2_048
 LOCK_REQUEST_BYTES: Final = 256 * KIB
 """More locks are requested in several messages, so that the leader can do other work in between."""

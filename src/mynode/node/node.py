@@ -323,6 +323,8 @@ class Node:
             links=self._links,
             leader=self.raft.leader,
             is_available=self.formats.all_upgraded,
+            locks=self._locks_inbox,
+            has_locks=self._has_locks,
             members=lambda: self.raft.membership.members,
             backends=self.standings.backends,
             now=self.clock.now,

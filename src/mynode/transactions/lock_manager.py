@@ -129,6 +129,15 @@ class LockManager:
         """All sessions that hold locks or wait."""
         return [owner for client in self._clients.values() for owner in client.owners.values()]
 
+    def postponed(self) -> list[Acquire]:
+        """The requests for advisory locks that wait until the locks of all nodes are known."""
+        return [request for _, _, request in self._postponed.values()]
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the time for declarations is over."""
+        return not self._awaited
+
     # --- lock clients -------------------------------------------------------------------------------------------------
 
     def receive(self, node: NodeId, message: LockRequests) -> None:

@@ -1,37 +1,79 @@
-"""The rows of `pg_stat_activity`: the sessions of all nodes."""
+"""The rows of `pg_stat_activity` and `pg_locks`: the sessions of all nodes, and their locks."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from mynode.base.pausing import wait_for
 from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import FIRST_NAME, Catalog
-from mynode.sql.catalog.objects import FIRST_DATABASE_OID
-from mynode.sql.functions.backends import BackendRow, may_inspect
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID
+from mynode.sql.functions.backends import BackendContext, may_inspect
+from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList, LockType
 from mynode.values.text import parse_text
 from mynode.values.types import INET, Row, Value
 
-ACTIVITY_TABLE: Final = "pg_catalog.pg_stat_activity"
-ACTIVITY_COLUMNS: Final = (
-    "datid datname pid usesysid usename application_name query client_addr backend_start xact_start query_start "
-    "state_change wait_event_type wait_event state backend_type"
-)
 _HIDDEN: Final = ("<insufficient privilege>", *[None] * 9)
+_PG_DATABASE: Final = 1_262
+_WAIT_EVENTS: Final[Mapping[LockType, str]] = {"tuple": "transactionid"}
+"""In PostgreSQL, a wait for a row is one for the transaction that holds it. Other waits are named by their type."""
 
 
-def activity_rows(rows: Iterable[BackendRow], catalog: Catalog) -> Iterator[Row]:
-    """The values of `ACTIVITY_COLUMNS`. As in PostgreSQL, most are hidden from other users."""
+def _activity(context: BackendContext) -> Iterator[Row]:
+    """As in PostgreSQL, most columns are hidden from other users."""
+    rows, catalog = context.backend().rows(None, context.present()), context.unrecorded_catalog()
+    # A request has many locks, and only the leader knows for which of them it waits, if for any.
+    waits: LockList | None = wait_for(ListWaits()) if any(row.wait_event_type == "Lock" for row in rows) else None
+    events = {lock.pid: ("Lock", _WAIT_EVENTS.get(lock.type, lock.type)) for lock in waits.locks} if waits else {}
     for row in rows:
-        database = catalog.databases.get(row.datname) or catalog.databases[FIRST_NAME]
         role = catalog.roles.get(row.usename)
-        names = (FIRST_DATABASE_OID + database.id, row.datname, row.pid, None if role is None else role.id, row.usename)
+        names = (_oid(catalog, row.datname), row.datname, row.pid, None if role is None else role.id, row.usename)
         times = map(_time, (row.backend_start, row.xact_start, row.query_start, row.state_change))
         wait = (row.wait_event_type or None, row.wait_event or None)
+        if waits is not None and row.wait_event_type == "Lock":
+            wait = events.get(row.pid, ("IPC", "LockGrant"))
         details = (row.query, _address(row.client_addr), *times, *wait, row.state, "client backend")
         yield (*names, row.application_name, *(details if may_inspect(catalog, row.usename) else _HIDDEN))
+
+
+def _locks(context: BackendContext) -> Iterator[Row]:
+    """The key of a lock does not always name its database. Then it is that of its session."""
+    backend, catalog = context.backend(), context.unrecorded_catalog()
+    listed: LockList = wait_for(ListLocks())
+    own, elsewhere = {table.id for table in catalog.tables.values()}, {}
+    if any(lock.advisory is None and lock.table not in own for lock in listed.locks):
+        elsewhere = {row.pid: _oid(catalog, row.datname) for row in backend.rows(None, context.present())}
+    for lock in listed.locks:
+        database = FIRST_DATABASE_OID + catalog.database if lock.table in own else elsewhere.get(lock.pid)
+        subject: Row
+        if lock.advisory is not None:
+            subject = FIRST_DATABASE_OID + lock.advisory[0], None, *lock.advisory[1:]
+        elif lock.table is not None:
+            subject = database, FIRST_ID + lock.table, None, None, None
+        else:
+            subject = database, None, _PG_DATABASE, database, 0
+        yield lock.type, *subject, f"{lock.pid}/0", lock.pid, lock.mode, lock.is_granted, False
+
+
+CLUSTER_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterator[Row]]]]] = {
+    "pg_catalog.pg_stat_activity": (
+        "datid datname pid usesysid usename application_name query client_addr backend_start xact_start query_start "
+        "state_change wait_event_type wait_event state backend_type",
+        _activity,
+    ),
+    "pg_catalog.pg_locks": (
+        "locktype database relation classid objid objsubid virtualtransaction pid mode granted fastpath",
+        _locks,
+    ),
+}
+"""The tables whose rows come from other nodes too: the columns that have values, and what computes these."""
+
+
+def _oid(catalog: Catalog, database: str) -> int:
+    return FIRST_DATABASE_OID + (catalog.databases.get(database) or catalog.databases[FIRST_NAME]).id
 
 
 def _time(microseconds: int | None) -> datetime | None:

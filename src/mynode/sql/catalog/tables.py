@@ -25,6 +25,7 @@ from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.access_tables import ACCESS_TABLES
+from mynode.sql.catalog.activity import CLUSTER_TABLES
 from mynode.sql.catalog.dependency_tables import DEPENDENCY_TABLES
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.information_schema import INFORMATION_TABLES
@@ -45,7 +46,7 @@ CURSORS_TABLE: Final = "pg_catalog.pg_cursors"
 PREPARED_TABLE: Final = "pg_catalog.pg_prepared_statements"
 _ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
 LIVE_TABLES: Final = frozenset(
-    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, "pg_catalog.pg_stat_activity")
+    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, *CLUSTER_TABLES)
 )
 """The tables whose rows come from the running node, not from the catalog."""
 FILLINGS: Final = {
@@ -123,7 +124,7 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
 
 
 def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
-    """The rows of one of the `LIVE_TABLES`, except `pg_stat_activity`."""
+    """The rows of one of the `LIVE_TABLES`, except the `CLUSTER_TABLES`."""
     if name == _ZONES_TABLE:
         return list(completed(name, "name abbrev utc_offset is_dst", _zones(now)))
     if settings is None:

@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
-from mynode.sql.catalog.activity import ACTIVITY_COLUMNS, ACTIVITY_TABLE, activity_rows
+from mynode.sql.catalog.activity import CLUSTER_TABLES
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import LIVE_TABLES, completed, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
@@ -70,9 +70,9 @@ def _with_state(rows: Sequence[Row], changing: Mapping[int, _State], context: Ex
 
 
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
-    if name == ACTIVITY_TABLE:
-        rows = [] if context.settings is None else context.backend().rows(None, context.present())
-        return list(completed(name, ACTIVITY_COLUMNS, activity_rows(rows, context.unrecorded_catalog())))
+    if name in CLUSTER_TABLES and context.settings is not None:
+        columns, rows = CLUSTER_TABLES[name]
+        return list(completed(name, columns, rows(context)))
     return live_rows(name, context.settings, context.now)
 
 
