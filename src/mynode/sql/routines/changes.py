@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+import itertools
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import TriggeredDataChangeError
@@ -31,7 +32,7 @@ from mynode.values.types import Row
 class _Writer:
     """Writes single rows of one table, with their triggers."""
 
-    __slots__ = ("_check", "_consequences", "_context", "_rows")
+    __slots__ = ("_check", "_consequences", "_context", "_row_ids", "_rows")
 
     def __init__(
         self, rows: TableRows, check: RowCheck, consequences: Consequences | None, context: ExecutionContext
@@ -40,6 +41,7 @@ class _Writer:
         self._check = check
         self._consequences = consequences
         self._context = context
+        self._row_ids: Iterator[bytes] = iter(())
 
     def checked(self, row: Row) -> Row:
         """The row with its generated columns. Raises the errors of its constraints."""
@@ -51,7 +53,10 @@ class _Writer:
         if rows.table.primary_key is not None:
             key = rows.insert(transaction, row)
         else:
-            key = rows.row_ids(transaction, microseconds(self._context.now))(0)
+            key = next(self._row_ids, b"")
+            if not key or transaction.read_again(key) is not None:  # A nested INSERT can have taken the same ids.
+                self._row_ids = map(rows.row_ids(transaction, microseconds(self._context.now)), itertools.count())
+                key = next(self._row_ids)
             rows.insert_at(transaction, key, row)
         if self._consequences is not None:
             self._consequences.inserted(rows.table.id, key, row)

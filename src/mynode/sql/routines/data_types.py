@@ -101,7 +101,10 @@ class DataType:
         if self.domain is None and (value is None or source is self.declared):
             return value
         if isinstance(value, Record) and (self.fields or self.type is RECORD):
-            return self.row(value.values, field_types(value, source), context) if self.fields else value
+            value = self.row(value.values, field_types(value, source), context) if self.fields else value
+            if self.domain is None:
+                return value
+            source = self.type
         if self.type is RECORD:
             raise DatatypeMismatchError("cannot assign non-composite value to a record variable")
         convert = self._converters.get(source)

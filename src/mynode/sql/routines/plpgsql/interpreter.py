@@ -440,10 +440,9 @@ class Interpreter:
         for row in result.rows:
             for ordinal, value, type_ in zip(result.names, row, result.types, strict=True):
                 target = node.targets[int(ordinal)] if ordinal else None
-                if ordinal and target is None:
-                    raise SqlSyntaxError(f"argument {int(ordinal) + 1} is for an output parameter, but is not writable")
-                if target is not None:
-                    self._variables.assign(target, value, type_)
+                if target is None:
+                    raise SqlSyntaxError("each output parameter of the procedure needs a variable as its argument")
+                self._variables.assign(target, value, type_)
 
     # --- cursors ------------------------------------------------------------------------------------------------------
 

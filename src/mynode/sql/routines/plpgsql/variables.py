@@ -86,7 +86,7 @@ class Variables:
             entries = list(old.values if isinstance(old, Record) else [None] * len(whole.fields))
             ordinal = whole.names.index(step)
             entries[ordinal] = self._with_part(entries[ordinal], whole.fields[ordinal], step, rest, value, type_)
-            return Record(whole.names, tuple(entries))
+            return whole.convert(Record(whole.names, tuple(entries)), whole.type, frame.context)
         if whole.type is JSONB and all(isinstance(each, Sql) for each in rest):
             keys = [frame.evaluate(each) for each in steps if isinstance(each, Sql)]
             path = [AS_TEXT.convert(*key, frame.context) for key in keys]
