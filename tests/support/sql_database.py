@@ -51,10 +51,15 @@ class SqlDatabase:
     def execute(self, sql: str, parameters: Row = ()) -> Result:
         """Run and commit one statement. Raises its `SqlError`; nothing is changed then."""
         parsed = self.engine.parse(sql)
-        transaction = self.last = Transaction(self.view, record_reads=not parsed.is_read_only)
+        transaction = self.last = Transaction(
+            self.view, record_reads=not (parsed.is_read_only and self._only_reads(parsed, parameters))
+        )
         result = self.run(transaction, sql, parameters)
         self.commit(transaction)
         return result
+
+    def _only_reads(self, parsed, parameters):
+        return self.engine.prepare(parsed, self.view, parameters).is_read_only
 
     def rows(self, sql: str, parameters: Row = ()) -> list[Row]:
         return self.execute(sql, parameters).rows

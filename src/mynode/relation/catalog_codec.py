@@ -121,6 +121,7 @@ def encode_table(table: Table) -> bytes:
                 "comment": table.comment,
                 "schema": None if table.schema == PUBLIC else table.schema,
                 "on_commit": table.on_commit and table.on_commit.value,
+                "ignores_references": table.ignores_references,
                 "triggers": encode_triggers(table.triggers),
                 **_access(table),
             },
@@ -203,6 +204,7 @@ def _decode_table(fields: _Fields) -> Table:
         fields.get("schema", PUBLIC),
         **_decode_access(fields),
         on_commit=OnCommit(fields["on_commit"]) if "on_commit" in fields else None,
+        ignores_references=fields.get("ignores_references", False),
         triggers=decode_triggers(fields.get("triggers")),
     )
 

@@ -255,6 +255,8 @@ class Table(Frozen):
         referenced_by: keys of the tables with foreign keys to this one, in code-point order; can include its own.
         indexes: in the order of their creation, including those of UNIQUE constraints.
         owner: the id of a role. For privileges, see `roles`.
+        ignores_references: changes of its rows neither check foreign keys nor cause actions (DISABLE TRIGGER ALL).
+        triggers: in the order of their names.
         on_commit: only for temporary tables, see `temporary`. None: they keep their rows.
 
     Invariants: columns have different names, and different slots below `slots`.
@@ -275,6 +277,7 @@ class Table(Frozen):
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = ()
     on_commit: OnCommit | None = None
+    ignores_references: bool = False
     triggers: tuple[Trigger, ...] = ()
 
     @property

@@ -2,15 +2,17 @@
 
 Everything is as of one version: the schema is read in one transaction, and the rows with AS OF SYSTEM TIME.
 
-The SQL creates schemas, types, sequences and tables first, then fills the tables, and adds indexes, foreign keys and
-views at the end. So the order of the tables does not matter, and each index is built only once.
+The SQL creates schemas, sequences, types, routines and tables first, then fills the tables, and adds indexes, foreign
+keys, views and triggers at the end. So the order of the rows does not matter, each index is built only once, and
+loading fires no trigger.
 """
 
 from __future__ import annotations
 
 import re
 import sys
-from collections.abc import AsyncIterator, Iterable
+from collections import defaultdict
+from collections.abc import AsyncIterator, Iterable, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -66,11 +68,33 @@ _SCHEMAS: Final = """SELECT format('CREATE SCHEMA %I', nspname) FROM pg_namespac
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
         (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'e' ORDER BY 1"""
-_DOMAINS: Final = """SELECT concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
+_DOMAINS: Final = """SELECT t.oid::text, concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
         format_type(typbasetype, typtypmod), ' DEFAULT ' || typdefault, CASE WHEN typnotnull THEN ' NOT NULL' END,
         (SELECT string_agg(format(' CONSTRAINT %I %s', conname, pg_get_constraintdef(c.oid)), '' ORDER BY conname)
             FROM pg_constraint AS c WHERE contypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'd' ORDER BY t.oid"""
+_COMPOSITES: Final = """SELECT t.oid::text, format('CREATE TYPE %s AS (%s)', t.oid::regtype,
+        (SELECT string_agg(format('%I %s', attname, format_type(atttypid, atttypmod)), ', ' ORDER BY attnum)
+            FROM pg_attribute WHERE attrelid = typrelid))
+    FROM pg_type AS t JOIN pg_class AS c ON c.oid = typrelid
+    WHERE relkind = 'c' AND relpersistence <> 't' ORDER BY t.oid"""
+_ROUTINES: Final = """SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(10))
+        || CASE WHEN proacl IS NULL OR ',' || array_to_string(proacl, ',') LIKE '%,=X%' THEN '' ELSE
+            format(';%sREVOKE ALL ON ROUTINE %s FROM PUBLIC', chr(10), p.oid::regprocedure) END
+    FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
+    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' ORDER BY p.oid"""
+_TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN tgenabled = 'O' THEN '' ELSE
+        format(';%sALTER TABLE %s %s TRIGGER %I', chr(10), tgrelid::regclass,
+            CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname) END
+    FROM pg_trigger ORDER BY oid"""
+_NEEDED: Final = """SELECT coalesce(adrelid, ev_class, nullif(conrelid, 0), contypid, objid)::text,
+        coalesce(nullif(typelem, 0), refobjid)::text
+    FROM pg_depend LEFT JOIN pg_attrdef AS d ON d.oid = objid AND classid = 'pg_attrdef'::regclass
+    LEFT JOIN pg_rewrite AS r ON r.oid = objid AND classid = 'pg_rewrite'::regclass
+    LEFT JOIN pg_constraint AS c ON c.oid = objid AND classid = 'pg_constraint'::regclass
+    LEFT JOIN pg_type AS t ON t.oid = refobjid AND refclassid = 'pg_type'::regclass AND typtype = 'b'
+    WHERE contype IS DISTINCT FROM 'f'"""
+"""Pairs of oids: the CREATE of the first object names the second."""
 _VIEW: Final = """SELECT concat('WITH (' || array_to_string(reloptions, ', ') || ') ', 'AS', pg_get_viewdef(oid))
     FROM pg_class WHERE oid = ?::oid"""
 _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
@@ -238,8 +262,18 @@ async def _read_schema(session: Session) -> _Schema:
                 after.append(f"ALTER SEQUENCE {name} OWNED BY {column}")
             ((last, is_called),) = await texts(f"SELECT last_value, is_called::text FROM {name}")
             after.append(f"SELECT setval({_literal(name)}, {last}, {is_called})")
-        before += [create for (create,) in await texts(_DOMAINS)]  # after the sequences, which their defaults can use
-        views = {name: (await texts(_VIEW, oid))[0][0] for oid, name, kind in relations if kind == "v"}
+        creates = {oid: create for query in (_DOMAINS, _COMPOSITES) for oid, create in await texts(query)}
+        if routines := {row[0]: row[1] for row in await texts(_ROUTINES)}:
+            before.append("SET check_function_bodies = off")  # A body can name tables that come later.
+        triggers = [create for oid, create in await texts(_TRIGGERS) if oid in names]
+        needed: defaultdict[str, list[str]] = defaultdict(list)
+        for oid, other in await texts(_NEEDED):
+            needed[oid].append(other)
+        views = {
+            oid: f"CREATE VIEW {name} {(await texts(_VIEW, oid))[0][0].rstrip(';')}"
+            for oid, name, kind in relations
+            if kind == "v"
+        }
     tables = [
         _table(
             *(name, identities),
@@ -249,9 +283,12 @@ async def _read_schema(session: Session) -> _Schema:
         for oid, name, kind in relations
         if kind == "r"
     ]
-    before += [table.create for table in tables]
+    oids = {name: oid for oid, name in names.items()}
+    creates |= routines | {oids[table.name]: table.create for table in tables}
+    waiting = creates | views
+    before += _in_order(creates, waiting, needed)
     after += [statement for table in tables for statement in table.after]
-    return _Schema(before, tables, [*after, *_in_order(views)], defaults, version)
+    return _Schema(before, tables, [*after, *_in_order(views, waiting, needed), *triggers], defaults, version)
 
 
 def _table(
@@ -280,20 +317,11 @@ def _literal(text: str) -> str:
     return "'" + text.replace("'", "''") + "'"
 
 
-def _in_order(views: dict[str, str]) -> list[str]:
-    """CREATE VIEW for each view, after the views whose names occur in its query."""
+def _in_order(oids: Iterable[str], waiting: dict[str, str], needed: Mapping[str, list[str]]) -> list[str]:
+    """The CREATE statements of these objects, each after those that it needs. They are taken out of `waiting`."""
     created: list[str] = []
-    seen: set[str] = set()
-
-    def create(name: str) -> None:
-        if name in seen:
-            return
-        seen.add(name)
-        for other in views:
-            if re.search(rf"(?<!\w){re.escape(other)}(?!\w)", views[name]):
-                create(other)
-        created.append(f"CREATE VIEW {name} {views[name].rstrip(';')}")
-
-    for name in views:
-        create(name)
+    for oid in oids:
+        if oid in waiting:
+            create = waiting.pop(oid)
+            created += (*_in_order(needed.get(oid, ()), waiting, needed), create)
     return created

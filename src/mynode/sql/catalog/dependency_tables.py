@@ -42,7 +42,7 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
         yield from ((_RULE_OID, objects.rule_oid(view), 0, *needed) for needed in _needed_by_view(view, objects))
 
 
-def _named(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
+def named_objects(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
     """The objects that a stored text names: the catalog and the oid of each, 0 for no column, and the kind."""
     pause_if_due()
     for name in names_in(text or ""):
@@ -65,10 +65,10 @@ def _of_types(objects: CatalogObjects) -> Iterator[Row]:
                 yield TYPE_OID, type_.oid, 0, TYPE_OID, single.oid, 0, _NORMAL
         if type_.is_domain:
             yield TYPE_OID, type_.oid, 0, TYPE_OID, (type_.base or type_.type.element or type_.type).oid, 0, _NORMAL
-            yield from ((TYPE_OID, type_.oid, 0, *needed) for needed in _named(type_.default, objects))
+            yield from ((TYPE_OID, type_.oid, 0, *needed) for needed in named_objects(type_.default, objects))
     for oid, (_, domain, check) in domain_checks(objects).items():
         yield CONSTRAINT_OID, oid, 0, TYPE_OID, domain.oid, 0, _AUTOMATIC
-        yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in _named(check.condition, objects))
+        yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(check.condition, objects))
 
 
 def _of_columns(objects: CatalogObjects) -> Iterator[Row]:
@@ -84,7 +84,7 @@ def _of_columns(objects: CatalogObjects) -> Iterator[Row]:
             ordinal + 1,
             _INTERNAL if column.generated else _AUTOMATIC,
         )
-        yield from ((_DEFAULT_OID, oid, 0, *needed) for needed in _named(default_of(column), objects))
+        yield from ((_DEFAULT_OID, oid, 0, *needed) for needed in named_objects(default_of(column), objects))
     for table in objects.catalog.tables.values():
         oid = objects.oid_of(table.key)
         for number, column in enumerate(table.columns, 1):
@@ -104,7 +104,7 @@ def _of_constraints(objects: CatalogObjects) -> Iterator[Row]:
         for ordinal in constrained(of, constraint.table):
             yield CONSTRAINT_OID, oid, 0, CLASS_OID, table, ordinal + 1, _AUTOMATIC
         if isinstance(of, Check):
-            yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in _named(of.condition, objects))
+            yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(of.condition, objects))
         elif isinstance(of, ForeignKey):
             parent = objects.catalog.tables[of.table]
             for number, column in enumerate(parent.columns, 1):
@@ -122,12 +122,12 @@ def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:
             for ordinal in sorted(columns_of(table, index)):
                 yield CLASS_OID, oid, 0, CLASS_OID, objects.oid_of(table.key), ordinal + 1, _AUTOMATIC
             for text in index.expressions:
-                yield from ((CLASS_OID, oid, 0, *needed) for needed in _named(text, objects))
+                yield from ((CLASS_OID, oid, 0, *needed) for needed in named_objects(text, objects))
 
 
 def _needed_by_view(view: View, objects: CatalogObjects) -> Iterator[Row]:
     yield CLASS_OID, objects.oid_of(view.key), 0, _INTERNAL
-    yield from _named(view.query, objects)
+    yield from named_objects(view.query, objects)
     bound, catalog = bound_view(view, objects.catalog), objects.catalog
     for key in sorted({use.table for use in view.uses}):
         oid, table = objects.oid_of(key), catalog.tables.get(key)

@@ -64,8 +64,9 @@ class ForeignKeys:
                 parent = tables.get(foreign_key.table)
                 if parent is not None:
                     reference = Reference(foreign_key, child, parent)
-                    self.outgoing.setdefault(child.table.id, []).append(reference)
-                    self.incoming.setdefault(parent.table.id, []).append(reference)
+                    for references, rows in ((self.outgoing, child), (self.incoming, parent)):
+                        if not rows.table.ignores_references:
+                            references.setdefault(rows.table.id, []).append(reference)
 
     def begin(self, context: ExecutionContext) -> Consequences:
         """Start tracking the changes of a new execution."""

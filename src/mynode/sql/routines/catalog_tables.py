@@ -13,6 +13,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Column, Table, View
 from mynode.sql.catalog.access_tables import access_list
+from mynode.sql.catalog.dependency_tables import named_objects
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects, checksum_oids
 from mynode.sql.catalog.types import facts_of
@@ -110,6 +111,8 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for routine in with_pauses(objects.catalog.routines.values()):
         yield _PROC, FIRST_ID + routine.id, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
+        for parameter in routine.parameters:
+            yield from ((_PROC, FIRST_ID + routine.id, *needed) for needed in named_objects(parameter.default, objects))
         for each in types_of(routine):
             if isinstance(each, tuple):
                 yield _PROC, FIRST_ID + routine.id, _CLASS, objects.oid_of(RelationKey(each[0])), 0, "n"

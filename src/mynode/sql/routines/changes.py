@@ -7,9 +7,9 @@ error. As in PostgreSQL, `SET id = id + 1` can therefore collide with the next r
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator, Sequence
 
-import itertools
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import TriggeredDataChangeError

@@ -24,9 +24,9 @@ from mynode.sql.binding.session_context import as_stored
 from mynode.sql.catalog.view_definition import bound_view
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
+from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import exists, type_text
 from mynode.sql.routines.texts import signature_text
-from mynode.sql.routines.triggers import bind_condition
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression

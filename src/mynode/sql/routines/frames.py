@@ -56,7 +56,6 @@ from mynode.values.types import RECORD, Row, SqlType, Value
 Names: TypeAlias = Mapping[tuple[str, ...], int]
 """The slots of variables, by their name alone, and by the label of their block and their name."""
 
-_SELECT: Final = "SELECT "
 _LONGEST_TEXT_SHOWN: Final = 1_000
 
 
@@ -80,7 +79,9 @@ class Sql:
     @cached_property
     def parsed(self) -> ParsedStatement:
         """Raises the errors of parsing. An expression counts as the rest of a SELECT."""
-        text = _SELECT + self.text if self.is_expression else self.text
+        text = self.text
+        if self.is_expression:  # In parentheses, `row.*` is one value.
+            text = f"SELECT {text}" if self._tree is None else f"SELECT ({text}\n)"
         return parsed_from(text, parse(text))
 
     @cached_property
@@ -94,13 +95,16 @@ class Sql:
         return tuple({*self.names.values(), *(number - 1 for number in numbers)})
 
     @cached_property
-    def expression(self) -> ast.Expression | None:
-        """The tree, if the text is nothing but an expression without sub-queries."""
+    def _tree(self) -> ast.Expression | None:
         try:
-            tree = parse_stored_expression(self.text)
+            return parse_stored_expression(self.text)
         except SqlSyntaxError:
             return None
-        return None if any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
+
+    @cached_property
+    def expression(self) -> ast.Expression | None:
+        """The tree, if the text is nothing but an expression without sub-queries."""
+        return None if any(isinstance(node, ast.Query) for node in ast.walk(self._tree)) else self._tree
 
     def check_syntax(self) -> None:
         """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
@@ -428,7 +432,7 @@ class _Expansion:
                 return ast.Values(tuple(map(self._entries, rows)), position)
             case ast.RowValue():
                 return replace(node, entries=self._entries(node.entries))
-            case ast.WholeRow() if (row := self._row(node)) is not None:
+            case ast.WholeRow() | ast.Field(name=None) if (row := self._row(node)) is not None:
                 return row[0]
             case ast.Insert() | ast.Update() | ast.Delete() if node.table.table.name in self._tables:
                 name = node.table.table.name

@@ -138,7 +138,7 @@ class Instance:
             if number < len(body) or is_void:
                 frame.execute(sql, keeps=False)
         if is_void:
-            return [] if self.routine.returns_set else [""]
+            return [] if self.routine.returns_set else [None]
         if not body:
             raise self._mismatch(_NO_ROWS)
         result = frame.execute(body[-1], most=None if self.routine.returns_set else 1)

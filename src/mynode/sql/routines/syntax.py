@@ -118,12 +118,14 @@ class ChangeTriggers(Frozen):
 
     Attributes:
         changes: the name of a trigger, or None for all of the table, and new values for its fields.
+        ignores_references: after ENABLE or DISABLE TRIGGER ALL, whether foreign keys are off.
     """
 
     tag: str
     table: ast.TableName
     changes: tuple[tuple[str | None, dict[str, Any]], ...]
     if_exists: bool = False
+    ignores_references: bool | None = None
 
 
 class DropTrigger(Frozen):
@@ -518,10 +520,14 @@ def _enable_triggers(cursor: Cursor) -> ChangeTriggers:
     skip_only(cursor)
     table = parse_table(cursor)
 
+    are_off: list[bool] = []
+
     def change(_: Cursor) -> tuple[str | None, dict[str, Any]]:
         is_on = _expect(cursor, "enable", "disable") == "enable"
         enabled = (_accept(cursor, "always", "replica")[:1].upper() or "O") if is_on else "D"
         _expect(cursor, "trigger")
+        if cursor.symbol == "ALL":
+            are_off.append(enabled == "D")
         return None if _accept(cursor, "all", "user") else cursor.name("a trigger name").value, {"enabled": enabled}
 
-    return ChangeTriggers("ALTER TABLE", table, _listed(cursor, change), if_exists)
+    return ChangeTriggers("ALTER TABLE", table, _listed(cursor, change), if_exists, are_off[-1] if are_off else None)

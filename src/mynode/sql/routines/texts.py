@@ -10,10 +10,15 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import search_path
 from mynode.relation.routines import Parameter, Routine, Trigger
 from mynode.relation.schema import Table, View
+from mynode.sql.binding.definition_text import ExpressionPrinter, laid_out
 from mynode.sql.binding.names import shown
+from mynode.sql.binding.notes import taking_notes
+from mynode.sql.binding.session_context import as_stored
+from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import type_text
+from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted, string_literal
-from mynode.sql.syntax.tokens import tokenize
+from mynode.sql.syntax.parser import parse_stored_expression
 
 _MODES: Final = {"i": "IN ", "o": "OUT ", "b": "INOUT ", "v": "VARIADIC ", "t": ""}
 
@@ -90,7 +95,7 @@ def trigger_definition(trigger: Trigger, relation: Table | View, catalog: Catalo
         bool(tables) and "REFERENCING",
         *(f"{word} TABLE AS {quoted(name)}" for word, name in tables),
         f"FOR EACH {'ROW' if trigger.for_each_row else 'STATEMENT'}",
-        trigger.condition and f"WHEN ({condition_text(trigger, relation)})",
+        trigger.condition and f"WHEN ({condition_text(trigger, relation, pretty=pretty)})",
         action_text(trigger, catalog),
     ]
     return " ".join(part for part in parts if isinstance(part, str))
@@ -102,18 +107,22 @@ def action_text(trigger: Trigger, catalog: Catalog) -> str:
     return f"EXECUTE FUNCTION {name_text(catalog.routines[trigger.function])}({arguments})"
 
 
-def condition_text(trigger: Trigger, relation: Table | View) -> str | None:
+def condition_text(trigger: Trigger, relation: Table | View, *, pretty: bool = False) -> str | None:
     """The condition of WHEN with the current names of its columns."""
-    text = trigger.condition
-    if text is None:
+    if trigger.condition is None:
         return None
+    tree = parse_stored_expression(trigger.condition)
+    with taking_notes() as notes, as_stored():
+        bind_condition(trigger, relation, tree)
     names = {name: _column_names(relation)[slot] for name, slot in trigger.condition_columns}
-    tokens = list(tokenize(text))
-    for row, dot, column in reversed(list(zip(tokens, tokens[1:], tokens[2:], strict=False))):
-        if row.value in ("old", "new") and dot.symbol == "." and column.value in names:
-            start = column.position - 1
-            text = text[:start] + quoted(names[column.value]) + text[start + len(column.text) :]
-    return text
+
+    class Printer(ExpressionPrinter):
+        def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
+            if isinstance(node, ast.ColumnReference) and node.table is not None:
+                return f"{node.table}.{quoted(names.get(node.column, node.column))}"
+            return super().column(node)
+
+    return laid_out(Printer(trigger.condition, notes, pretty=pretty).piece(tree).text)
 
 
 def _column_names(relation: Table | View) -> dict[int, str]:

@@ -9,6 +9,7 @@ from mynode.base.sql_errors import (
     DuplicateColumnError,
     DuplicateObjectError,
     FeatureNotSupportedError,
+    InsufficientPrivilegeError,
     InvalidObjectDefinitionError,
     SqlError,
     UndefinedObjectError,
@@ -19,12 +20,13 @@ from mynode.relation.roles import EXECUTE, OWNERSHIP, USAGE
 from mynode.relation.routines import Trigger
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql.binding.names import TableNames, find_column
+from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.expressions import columns_in
 from mynode.sql.routines import syntax
+from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import TRIGGER
 from mynode.sql.routines.definitions import check_needs, find_routine
-from mynode.sql.routines.triggers import bind_condition
 from mynode.sql.schema.defining import for_storing
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -57,6 +59,8 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
         case syntax.DropTrigger():
             del triggers[_existing(statement.name, relation)]
         case syntax.ChangeTriggers():
+            if isinstance(relation, Table) and statement.ignores_references is not None:
+                relation = _with_references(relation, tables, are_ignored=statement.ignores_references)
             for which, fields in statement.changes:
                 for each in list(triggers) if which is None else [_existing(which, relation)]:
                     if fields.get("name") in triggers:
@@ -65,6 +69,17 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
     in_order = tuple(sorted(triggers.values(), key=lambda trigger: trigger.name))
     put_object(context.transaction, replace(relation, triggers=in_order))
     return tag
+
+
+def _with_references(table: Table, tables: TableNames, *, are_ignored: bool) -> Table:
+    """In PostgreSQL, ALL includes the triggers that enforce foreign keys. Loaders of fixtures and dumps rely on it."""
+    if not (table.foreign_keys or table.referenced_by):
+        return replace(table, ignores_references=False)
+    if not current_role(tables.catalog).is_superuser:
+        raise InsufficientPrivilegeError(
+            "permission denied: only a superuser can turn foreign keys off and on", hint="Write TRIGGER USER instead."
+        )
+    return replace(table, ignores_references=are_ignored)
 
 
 def _existing(name: str, relation: Table | View) -> str:

@@ -15,22 +15,16 @@ from typing import Final
 from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Trigger
-from mynode.relation.schema import Table, View
-from mynode.sql.binding.binder import Binder
+from mynode.relation.schema import Table
 from mynode.sql.binding.names import use_types
-from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.session_context import as_stored, session_context
+from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.objects import FIRST_ID, objects_of
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.plan.expressions import Expression, PlanColumn
-from mynode.sql.routines import settings
 from mynode.sql.routines.activation import running_in
+from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import DataType, rows_of
 from mynode.sql.routines.invocation import Instance
-from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.arrays import Vector
 from mynode.values.records import Record
 from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, Value, array_of
@@ -39,28 +33,6 @@ _OTHER_VARIABLES: Final = [
     DataType(each) for each in (NAME, TEXT, TEXT, TEXT, OID, NAME, NAME, NAME, INTEGER, TEXT_ARRAY)
 ]
 """The types of `plpgsql.nodes.TRIGGER_VARIABLES` after NEW and OLD."""
-
-
-def bind_condition(
-    trigger: Trigger, relation: Table | View, tree: ast.Expression | None = None
-) -> tuple[Expression, tuple[PlanColumn, ...], tuple[PlanColumn, ...]]:
-    """The condition of WHEN, and the columns of OLD and of NEW. `tree` is given before it is stored."""
-    ids, names = ColumnIds(), [column.name for column in relation.columns]
-    if isinstance(relation, Table):
-        written = {slot: name for name, slot in trigger.condition_columns}
-        names = [
-            written.get(each.slot) or "'" * (each.name in written.values()) + each.name for each in relation.columns
-        ]
-    types = [column.type.base for column in relation.columns]
-    old, new = (
-        tuple(ids.column(name, type_, nullable=True, source=row) for name, type_ in zip(names, types, strict=True))
-        for row in ("old", "new")
-    )
-    binder = Binder(Scope((Source("old", old), Source("new", new))), ParameterTypes({}), ids, "trigger WHEN conditions")
-    if tree is not None:
-        return binder.condition(tree, "WHEN"), old, new
-    with as_stored():
-        return binder.condition(parse_stored_expression(trigger.condition or "true"), "WHEN"), old, new
 
 
 class _Ready:
@@ -193,12 +165,11 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
     if not table.triggers:
         return []
     catalog = context.unrecorded_catalog()
-    off = ("D", "O" if settings.value_of("session_replication_role", context) == "replica" else "R")
     slots = {column.slot for ordinal, column in enumerate(table.columns) if ordinal in assigned or column.generated}
     found: list[_Ready] = []
     for trigger in table.triggers:
         is_about_others = event == "UPDATE" and trigger.columns and slots.isdisjoint(trigger.columns)
-        if event in trigger.events and trigger.enabled not in off and not is_about_others:
+        if event in trigger.events and trigger.enabled in "OA" and not is_about_others:
             key = (_Ready, trigger.id, trigger.condition and session_context())
             if key not in catalog.derived:
                 catalog.derived[key] = _Ready(trigger, table, catalog)

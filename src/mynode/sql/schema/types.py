@@ -68,7 +68,9 @@ def create_type(
         for _, written in statement.attributes:
             if domain_named(written) is not None:
                 raise FeatureNotSupportedError(
-                    "domains in composite types are not supported", position=written.position, hint="Use the domain's underlying type."
+                    "domains in composite types are not supported",
+                    position=written.position,
+                    hint="Use the domain's underlying type.",
                 )
         fields = tuple((each.name, each.type.base) for each in attributes)
         tag, new = "CREATE TYPE", UserType(name, composite_type(name, 0, 0, fields), attributes=attributes)

@@ -21,6 +21,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from sqlparse import tokens as kinds
@@ -28,7 +29,7 @@ from sqlparse.lexer import Lexer
 
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidTextRepresentationError,
@@ -433,7 +434,35 @@ def locate_statements(text: str) -> list[tuple[int, str]]:
             first = -1
     if first >= 0:
         statements.append((first, text[first:last].rstrip()))
-    return statements
+    return _with_atomic_bodies(statements, text) if len(statements) > 1 else statements
+
+
+_ATOMIC: Final = re.compile(
+    r"create\s+(?:or\s+replace\s+)?(?:function|procedure)\s[^$]*?\sbegin\s+atomic\b(?!\s*end\Z)", re.IGNORECASE
+)
+_LONGEST_HEAD: Final = 10_000
+
+
+def _with_atomic_bodies(statements: list[tuple[int, str]], text: str) -> list[tuple[int, str]]:
+    """The semicolons between BEGIN ATOMIC and END belong to the definition of a function."""
+    whole: list[tuple[int, str]] = []
+    start = None
+    for offset, statement in with_pauses(statements):
+        if start is None and _ATOMIC.match(statement, 0, _LONGEST_HEAD) and _has_atomic(statement):
+            start = offset
+        if start is None:
+            whole.append((offset, statement))
+        elif statement[:4].upper() == "END" or offset == statements[-1][0]:
+            whole.append((start, text[start : offset + len(statement)]))
+            start = None
+    return whole
+
+
+def _has_atomic(statement: str) -> bool:
+    try:
+        return any(one.symbol == "BEGIN" and two.value == "atomic" for one, two in pairwise(tokenize(statement)))
+    except SqlError:
+        return False
 
 
 def is_complete(text: str) -> bool:

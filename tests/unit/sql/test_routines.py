@@ -1,0 +1,150 @@
+"""Functions and triggers in sessions: transactions, roles, notices, settings and cancellation."""
+
+import pytest
+
+from mynode.base.errors import QueryCanceledError
+from mynode.base.pausing import counted_turns, paced
+from mynode.relation.counters import Numbers
+from tests.support.sql_database import SqlDatabase
+from tests.support.sql_sessions import SessionDatabase
+
+
+@pytest.fixture
+def database():
+    return SessionDatabase()
+
+
+@pytest.fixture
+def session(database):
+    session = database.session()
+    session.execute("CREATE TABLE t (id integer PRIMARY KEY)")
+    session.execute(
+        "CREATE FUNCTION put(n integer) RETURNS integer LANGUAGE sql AS 'INSERT INTO t VALUES (n) RETURNING id'"
+    )
+    return session
+
+
+def sqlstate(session, sql):
+    error = session.answer(sql).error
+    return error and error.sqlstate
+
+
+def test_a_query_commits_what_its_function_writes(database, session):
+    session.execute("CREATE VIEW puts AS SELECT put(2)")
+    assert session.execute("SELECT put(1)") == [(1,)]
+    assert session.execute("SELECT * FROM puts") == [(2,)]
+    assert sqlstate(session, "SELECT put(n) FROM (VALUES (3), (1)) AS v (n)") == "23505"
+    assert database.session().execute("SELECT id FROM t") == [(1,), (2,)]
+
+
+def test_a_read_only_transaction_stops_a_function_from_writing(session):
+    session.execute("BEGIN READ ONLY")
+    assert sqlstate(session, "SELECT put(1)") == "25006"
+
+
+def test_notices_are_filtered_and_bounded(session):
+    answer = session.answer(
+        "DO $$ BEGIN RAISE DEBUG 'no'; RAISE NOTICE 'n = %', 1; RAISE WARNING 'w' USING HINT = 'h'; END $$"
+    )
+    assert [(each.severity, each.message) for each in answer.notices] == [("NOTICE", "n = 1"), ("WARNING", "w")]
+    flood = session.answer("DO $$ BEGIN FOR i IN 1..30 LOOP RAISE NOTICE '%', repeat('x', 10000); END LOOP; END $$")
+    assert flood.notices[-1].message == "4 more notices were left out"
+
+
+def test_an_error_names_the_function_and_the_line(session):
+    session.execute("CREATE FUNCTION f(n integer) RETURNS integer LANGUAGE plpgsql AS 'BEGIN\n\nRETURN 1 / n; END'")
+    assert session.answer("DO 'BEGIN\nPERFORM f(0); END'").error.detail.splitlines() == [
+        "PL/pgSQL function f(integer) line 3 at RETURN",
+        "PL/pgSQL function inline_code_block line 2 at PERFORM",
+    ]
+
+
+@pytest.mark.parametrize("code", ["XX000", "57P01", "40003", "ZZ123"])
+def test_a_raised_code_is_only_an_error_of_the_statement(session, code):
+    session.sequence += 1
+    answer = session.answer(f"DO $$ BEGIN RAISE SQLSTATE '{code}'; END $$", is_retry=True)  # A retry stores its error.
+    assert (answer.error.sqlstate, answer.retryable) == (code, False)
+    assert session.execute("SELECT put(1)") == [(1,)]
+
+
+def test_deferred_triggers_fire_at_commit_unless_their_rows_are_undone(database, session):
+    for sql in (
+        "CREATE TABLE later (id integer)",
+        "CREATE FUNCTION copy_id() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM put(NEW.id); RETURN NULL; END'",
+        "CREATE CONSTRAINT TRIGGER c AFTER INSERT ON later INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION copy_id()",
+        *("BEGIN", "INSERT INTO later VALUES (1)", "SET CONSTRAINTS c IMMEDIATE", "SET CONSTRAINTS c DEFERRED"),
+        *("SAVEPOINT s", "INSERT INTO later VALUES (2)", "ROLLBACK TO s", "INSERT INTO later VALUES (3)"),
+        "DO 'BEGIN INSERT INTO later VALUES (4); RAISE division_by_zero; EXCEPTION WHEN OTHERS THEN END'",
+    ):
+        session.execute(sql)
+    assert session.execute("SELECT id FROM t") == [(1,)]
+    session.execute("COMMIT")
+    session.execute("INSERT INTO later VALUES (5)")
+    assert database.session().execute("SELECT id FROM t") == [(1,), (3,), (5,)]
+    session.execute("BEGIN")
+    session.execute("INSERT INTO later VALUES (5)")
+    assert sqlstate(session, "COMMIT") == "23505"
+
+
+def test_a_definer_lends_its_privileges_only_for_the_call(database, session):
+    for sql in (
+        *("CREATE ROLE keeper", "CREATE USER ada", "GRANT ALL ON t TO keeper"),
+        "CREATE FUNCTION lend() RETURNS text SECURITY DEFINER RETURN put(1) || current_user || session_user",
+        "ALTER FUNCTION lend OWNER TO keeper",
+    ):
+        session.execute(sql)
+    ada = database.session(user="ada")
+    assert sqlstate(ada, "SELECT put(1)") == "42501"
+    assert ada.execute("SELECT lend(), current_user") == [("1keeperada", "ada")]
+    assert (
+        sqlstate(ada, "DO 'BEGIN PERFORM lend(); EXCEPTION WHEN unique_violation THEN PERFORM put(2); END'") == "42501"
+    )
+    for sql in ("DROP FUNCTION lend", "ALTER FUNCTION put SECURITY DEFINER", "ALTER TABLE t DISABLE TRIGGER ALL"):
+        assert sqlstate(ada, sql) == "42501"
+    session.execute("REVOKE EXECUTE ON FUNCTION lend() FROM PUBLIC")
+    assert ada.answer("SELECT lend()").error.message == "permission denied for function lend"
+    assert ada.execute("SELECT has_function_privilege('lend()', 'EXECUTE')") == [(False,)]
+    session.execute("GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO ada")
+    assert sqlstate(ada, "SELECT lend()") == "23505"
+    assert sqlstate(session, "DROP ROLE ada") == "2BP01"
+
+
+def test_settings_of_a_function_end_with_the_call(session):
+    session.execute(
+        "CREATE FUNCTION noon() RETURNS text LANGUAGE sql SET timezone = 'Asia/Tokyo' AS 'SELECT to_timestamp(0)::text'"
+    )
+    assert session.execute("SELECT noon(), to_timestamp(0)::text") == [
+        ("1970-01-01 09:00:00+09", "1970-01-01 00:00:00+00")
+    ]
+
+
+def test_a_new_trigger_is_not_missed_by_a_transaction_in_progress(database, session):
+    session.execute("CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no''; END'")
+    other = database.session()
+    other.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+    other.execute("SELECT FROM t")
+    session.execute("CREATE TRIGGER r BEFORE INSERT ON t EXECUTE FUNCTION refuse()")
+    assert (sqlstate(other, "INSERT INTO t VALUES (1)") or sqlstate(other, "COMMIT")) in ("40001", "P0001")
+
+
+def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
+    monkeypatch.setattr(Numbers, "all_upgraded", lambda _: False)
+    session = database.session()
+    assert sqlstate(session, "CREATE FUNCTION f() RETURNS integer RETURN 1") == "0A000"
+    assert sqlstate(session, "CREATE TYPE c AS (a integer)") == "0A000"
+    assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
+
+
+@pytest.mark.parametrize(
+    "body", ["LOOP END LOOP", "LOOP BEGIN PERFORM 1 / 0; EXCEPTION WHEN OTHERS THEN END; END LOOP"]
+)
+def test_an_endless_loop_pauses_and_no_handler_catches_its_cancellation(body):
+    def steps():
+        yield SqlDatabase().execute(f"DO 'BEGIN {body}; EXCEPTION WHEN OTHERS OR query_canceled THEN END'")
+
+    with counted_turns(100):
+        running = paced(steps())
+        for _ in range(30):
+            next(running)
+        with pytest.raises(QueryCanceledError):
+            running.throw(QueryCanceledError("cancelled"))
