@@ -219,3 +219,28 @@ TABLE other;
         "      4  user-defined functions are not supported yet",
         "         not created: f, V",
     ]
+
+
+async def test_routines_are_created_in_order_and_triggers_after_the_rows(tmp_path):
+    script, exported = tmp_path / "script.sql", tmp_path / "exported.sql"
+    script.write_text(
+        """CREATE TYPE pair AS (a integer, b text);
+CREATE TABLE t (n integer, p pair);
+CREATE FUNCTION one() RETURNS integer LANGUAGE sql AS 'SELECT count(*) * 0 + 1 FROM t';
+ALTER TABLE t ALTER n SET DEFAULT one();
+CREATE FUNCTION n_of(t) RETURNS integer RETURN $1.n;
+CREATE FUNCTION bump() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  NEW.n := NEW.n + 10;
+  RETURN NEW;
+END $$;
+CREATE TRIGGER bump BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION bump();
+INSERT INTO t (p) VALUES ('(1,"x y")');
+""",
+        "utf-8",
+    )
+    await succeed("sql", "--embedded", str(tmp_path / "one"), "-f", str(script))
+    await succeed("export", "--embedded", str(tmp_path / "one"), "-o", str(exported))
+    check = "INSERT INTO t DEFAULT VALUES; SELECT 'found ' || sum(n_of(t)) || max((p).b) AS r FROM t;"
+    script.write_text(exported.read_text("utf-8") + check, "utf-8")
+    assert "found 22x y" in await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))

@@ -18,10 +18,11 @@ state that it knows.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
 from dataclasses import replace
 from datetime import UTC, tzinfo
+from itertools import starmap
 from random import Random
 from typing import Final
 
@@ -40,7 +41,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
-from mynode.session.api import TransactionStatus
+from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.own_tables import cursor_rows, prepared_rows
@@ -66,11 +67,12 @@ from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
+from mynode.sql.execution.context import Memory, in_batches
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
-from mynode.values.types import Row
+from mynode.values.types import Row, SqlType
 
 _NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
@@ -242,6 +244,26 @@ class Standing:
     def begin_temporary(self, random: Random) -> None:
         """Choose a unique name for the schema of the session's temporary tables."""
         self.temporary = f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
+
+    def has_cursor(self, name: str) -> bool:
+        """Whether the session has a cursor with this name."""
+        return name in self.cursors
+
+    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: list[Row]) -> None:
+        """Take over a cursor that a function has opened. An earlier run of the statement may have left the same one."""
+        if self.block is None:
+            return
+        if name in self.cursors:
+            self.cursors.close(name)
+        memory = Memory()
+        memory.keep(rows)
+
+        def run() -> Generator[list[Row], None, Completion]:
+            yield from in_batches(rows)
+            return Completion("SELECT", len(rows))
+
+        cursor = Cursor(run(), tuple(starmap(ColumnInfo.of, columns)), memory)
+        self.cursors.add(name, cursor, savepoints=self.block.savepoints)
 
     def discard_temporary(self) -> None:
         """Abandon the temporary tables. The sweeper drops them soon."""

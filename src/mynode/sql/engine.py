@@ -513,9 +513,8 @@ def nested(
     with _errors_depend_on_catalog(source):
         planned = _plan(parsed, context.unrecorded_catalog(), parameters, row_counter(_tree_of(source)), None)
     load_catalog = context.load_catalog or unreachable("a catalog was loaded")
-    return PreparedStatement(
-        planned, tuple, (), load_catalog, is_read_only=parsed.is_read_only
-    ), planned.column_types or (TEXT,) * len(planned.columns)
+    types = planned.column_types or (TEXT,) * len(planned.columns)  # EXPLAIN has no plan for its column.
+    return PreparedStatement(planned, tuple, (), load_catalog, is_read_only=parsed.is_read_only), types
 
 
 def _with_notices(execute: Execute, notices: tuple[Notice, ...]) -> Execute:

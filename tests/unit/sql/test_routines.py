@@ -148,3 +148,15 @@ def test_an_endless_loop_pauses_and_no_handler_catches_its_cancellation(body):
             next(running)
         with pytest.raises(QueryCanceledError):
             running.throw(QueryCanceledError("cancelled"))
+
+
+def test_a_client_fetches_from_the_cursors_that_a_function_returns(session):
+    session.execute(
+        "CREATE FUNCTION upto(n integer, OUT c refcursor) LANGUAGE plpgsql AS "
+        "'BEGIN OPEN c FOR SELECT generate_series(1, n); MOVE c; END'"
+    )
+    session.execute("BEGIN READ ONLY")
+    session.execute("DO 'BEGIN PERFORM FROM t; END'")
+    names = [session.execute(f"SELECT upto({n})")[0][0] for n in (2, 3)]
+    assert [session.execute(f'FETCH ALL FROM "{name}"') for name in names] == [[(2,)], [(2,), (3,)]]
+    assert sqlstate(session, "DROP FUNCTION upto") == "25006"

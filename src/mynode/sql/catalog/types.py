@@ -126,8 +126,13 @@ PSEUDO_TYPES: Final = {
     2278: ("void", 4, "P"),
     2279: ("trigger", 4, "P"),
     2281: ("internal", 8, "P"),
+    2283: ("anyelement", 4, "P"),
     2287: ("_record", -1, "P"),
+    2776: ("anynonarray", 4, "P"),
     3500: ("anyenum", 4, "P"),
+    5077: ("anycompatible", 4, "P"),
+    5078: ("anycompatiblearray", -1, "P"),
+    5079: ("anycompatiblenonarray", 4, "P"),
 }
 """The name, length and category of the types that no column has, by their oids."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import date, datetime
 from random import Random
 from typing import Any, Final, Protocol
@@ -22,7 +22,7 @@ from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
 from mynode.values.time_zones import to_local
-from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
+from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
 
 
 class SessionSettings(Protocol):
@@ -51,6 +51,12 @@ class SessionSettings(Protocol):
 
     def set_variables(self) -> None:
         """Let the engine see changed settings at once, rather than from the next statement on."""
+
+    def has_cursor(self, name: str) -> bool:
+        """Whether the session has a cursor with this name."""
+
+    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: list[Row]) -> None:
+        """Let the client fetch these rows until its transaction ends. It replaces a cursor with the same name."""
 
     def begin_temporary(self, random: Random) -> None:
         """Give the session a schema for temporary objects."""

@@ -186,6 +186,9 @@ def with_routines(
             if own_deferral is not None and own_deferral.has_notes:
                 own_deferral.fire_triggers(context, at_end=True)
                 own_deferral.check(context.transaction, context.unrecorded_catalog(), at_end=True)
+        for name, cursor in activation.cursors.items() if is_outermost else ():
+            if cursor.is_for_caller and context.settings is not None:
+                cursor.hand_over(name, context.settings)
         yield from batches
         return replace(completion, notices=completion.notices + activation.notices()) if is_outermost else completion
 

@@ -70,6 +70,7 @@ class _Writer:
         """
         rows, transaction, consequences = self._rows, self._context.transaction, self._consequences
         old = rows.decode(self._unchanged(key, record, new))
+        transaction.notes.need(key, FOR_NO_KEY_UPDATE)  # A trigger acts on the old values, even if it skips the row.
         row = firing.before(old, new)
         if row is None:
             return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, ReadOnlyTransactionError
 from mynode.relation.catalog import read_catalog
 from mynode.relation.roles import USAGE
 from mynode.relation.routines import Routine
@@ -40,6 +40,8 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
         return _do(statement)
 
     def define(context: ExecutionContext) -> Completion:
+        if not context.transaction.record_reads:
+            raise ReadOnlyTransactionError("cannot change a routine or a trigger in a read-only transaction")
         read_catalog(context.transaction)
         names = TableNames(context.unrecorded_catalog())
         if isinstance(statement, syntax.TriggerChange):

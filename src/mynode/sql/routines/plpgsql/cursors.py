@@ -1,7 +1,11 @@
-"""The cursors of PL/pgSQL. A cursor holds all rows of its query, and lasts until the client's statement ends."""
+"""The cursors of PL/pgSQL. A cursor holds all rows of its query, and lasts until the client's statement ends.
+
+A routine with a `refcursor` in its signature opens cursors for its caller, so the session takes over those still open.
+"""
 
 from __future__ import annotations
 
+from mynode.sql.functions.system import SessionSettings
 from mynode.sql.routines.frames import Result
 from mynode.values.types import Row
 
@@ -9,9 +13,10 @@ from mynode.values.types import Row
 class Cursor:
     """The rows of a query and a position: 0 is before the first row, and one more than their number after the last."""
 
-    __slots__ = ("_position", "result", "size_bytes")
+    __slots__ = ("_position", "is_for_caller", "result", "size_bytes")
 
-    def __init__(self, result: Result, size_bytes: int) -> None:
+    def __init__(self, result: Result, size_bytes: int, *, is_for_caller: bool = False) -> None:
+        self.is_for_caller = is_for_caller
         self.result = result
         self.size_bytes = size_bytes
         self._position = 0
@@ -29,6 +34,11 @@ class Cursor:
         if direction in ("absolute", "relative") or wanted == start:
             return int(self.row is not None)
         return max(0, min(end, total) - start if wanted > start else start - max(end, 1))
+
+    def hand_over(self, name: str, session: SessionSettings) -> None:
+        """Give the session the rows that were not fetched yet."""
+        result = self.result
+        session.adopt_cursor(name, list(zip(result.names, result.types, strict=True)), result.rows[self._position :])
 
     @property
     def row(self) -> Row | None:

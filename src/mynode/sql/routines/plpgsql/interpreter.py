@@ -29,7 +29,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.routines import Routine
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.routines import settings
-from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
+from mynode.sql.routines.data_types import REFCURSOR, TRIGGER, DataType, field_types
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.frames import Frame, Result, Sql
 from mynode.sql.routines.plpgsql import nodes
@@ -455,11 +455,13 @@ class Interpreter:
         if name in cursors:
             raise DuplicateCursorError(f'cursor "{name!s}" already in use')
         if not isinstance(name, str):
-            name = next(each for number in count(1) if (each := f"<unnamed portal {number}>") not in cursors)
+            session, names = frame.context.settings, (f"<unnamed portal {number}>" for number in with_pauses(count(1)))
+            name = next(each for each in names if each not in cursors and not (session and session.has_cursor(each)))
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
         result = self._rows_of(node.query)
-        cursors[name] = Cursor(result, frame.activation.memory.keep(result.rows))
+        is_for_caller = REFCURSOR in (self._routine.result, *(each.type for each in self._routine.parameters))
+        cursors[name] = Cursor(result, frame.activation.memory.keep(result.rows), is_for_caller=is_for_caller)
         frame.values[node.cursor] = name
         return name
 

@@ -57,6 +57,9 @@ def parse_boolean(cursor: Cursor) -> ast.Expression:
 
 
 def parse_parameter(cursor: Cursor) -> ast.Expression:
-    """`?` or `$1`."""
+    """`?` or `$1`, or a field of one: `$1.name`."""
     position = cursor.token.position
-    return ast.Parameter(cursor.parameter(), position)
+    parameter = ast.Parameter(cursor.parameter(), position)
+    if cursor.accept("."):
+        return ast.Field(parameter, None if cursor.accept("*") else cursor.word("a column name").value, position)
+    return parameter
