@@ -48,6 +48,8 @@ _CREATED: Final[Mapping[type, str]] = {
 
 
 def _creates_temporary(statement: ast.Statement) -> bool:
+    if isinstance(statement, ast.RoutineStatement):
+        return TEMPORARY in statement.text.lower()
     attribute = _CREATED.get(type(statement))
     return attribute is not None and getattr(statement, attribute).schema == TEMPORARY
 
