@@ -66,8 +66,8 @@ from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
-from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.sql.execution.context import Memory, in_batches
+from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles

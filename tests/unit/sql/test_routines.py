@@ -160,3 +160,10 @@ def test_a_client_fetches_from_the_cursors_that_a_function_returns(session):
     names = [session.execute(f"SELECT upto({n})")[0][0] for n in (2, 3)]
     assert [session.execute(f'FETCH ALL FROM "{name}"') for name in names] == [[(2,)], [(2,), (3,)]]
     assert sqlstate(session, "DROP FUNCTION upto") == "25006"
+
+
+def test_a_function_can_be_the_first_temporary_object(database, session):
+    session.execute("CREATE OR REPLACE FUNCTION pg_temp.one() RETURNS integer RETURN 1")
+    assert session.execute("SELECT pg_temp.one()") == [(1,)]
+    assert sqlstate(database.session(), "SELECT pg_temp.one()") == "42883"
+    session.execute("DROP FUNCTION pg_temp.one()")
