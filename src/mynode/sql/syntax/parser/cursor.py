@@ -11,6 +11,7 @@ the statement should end. So the error at `c` has the hint: Expected ",", FROM, 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from difflib import get_close_matches
@@ -153,6 +154,10 @@ class Cursor:
     def hint(self, *words: str) -> None:
         """Note symbols that are allowed here, but that the parser looked for without `accept`."""
         self._expected += words
+
+    def continues_with(self, pattern: re.Pattern[str]) -> bool:
+        """Whether the text matches the pattern from the current token on."""
+        return pattern.match(self._text, self.token.position - 1) is not None
 
     def at_name(self) -> bool:
         """Whether the current token can name a table, a column or an alias."""

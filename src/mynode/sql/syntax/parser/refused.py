@@ -5,6 +5,7 @@ docs/differences.md has the same table.
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -52,6 +53,7 @@ After CREATE, ALTER and DROP, the second word counts, and CREATE stands for all 
 _OF_ROUTINES: Final = frozenset(
     ("CALL", "DO", "CREATE FUNCTION", "CREATE PROCEDURE", "CREATE ROUTINE", "CREATE TRIGGER", "CREATE CONSTRAINT")
 )
+_BUILT_IN_EXTENSION: Final = re.compile(r'EXTENSION\s+IF\s+NOT\s+EXISTS\s+"?plpgsql\b', re.IGNORECASE)
 
 
 class AboutRoutines(Exception):
@@ -64,7 +66,7 @@ def refuse(cursor: Cursor, before: str = "") -> None:
     Raises `AboutRoutines` if they begin a statement that `mynode.sql.routines` parses.
     """
     words = f"{before} {cursor.token.value.upper()}".lstrip()
-    if words in _OF_ROUTINES:
+    if words in _OF_ROUTINES or (words == "CREATE EXTENSION" and cursor.continues_with(_BUILT_IN_EXTENSION)):
         raise AboutRoutines
     what, instead = REFUSED.get(words, (None, None))
     if what is not None:
