@@ -1,0 +1,34 @@
+"""The README's tour works as shown, and its table names every page."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+README = (ROOT / "README.md").read_text("utf-8")
+
+
+def test_the_table_names_every_page() -> None:
+    assert [page.name for page in ROOT.glob("docs/*.md") if f"](docs/{page.name}) |" not in README] == []
+
+
+@pytest.mark.cluster
+def test_the_tour(mynode_database: str, capsys: pytest.CaptureFixture[str]) -> None:
+    commands = re.findall(r'^    \$ mynode sql -c "(.*?)"\n((?:    [^$\n][^\n]*\n)+)', README, re.MULTILINE | re.DOTALL)
+    programs = re.findall(r"^```python\n(.*?)^```", README, re.MULTILINE | re.DOTALL)
+    assert commands
+    assert programs
+    for sql, shown in commands:
+        command = [sys.executable, "-m", "mynode", "sql", mynode_database, "-c", sql]
+        printed = subprocess.run(command, check=True, capture_output=True, text=True).stdout
+        assert printed.split() == shown.split()
+    for program in programs:
+        names = {}
+        exec(re.sub(r"(localhost|127\.0\.0\.1):960\d", mynode_database, program), names)
+        names["connection"].close()
+        assert capsys.readouterr().out == program.rpartition("  # ")[2]
