@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 
 pytest.register_assert_rewrite("sqlalchemy.testing.assertions")
@@ -11,9 +9,6 @@ pytest.register_assert_rewrite("sqlalchemy.testing.assertions")
 import sqlalchemy.dialects.postgresql.provision  # noqa: E402, F401
 from sqlalchemy import Engine  # noqa: E402
 from sqlalchemy.testing.plugin.pytestplugin import *  # noqa: E402, F403
-from sqlalchemy.testing.plugin.pytestplugin import (  # noqa: E402
-    pytest_collection_modifyitems as _choose,
-)
 from sqlalchemy.testing.provision import post_configure_engine  # noqa: E402
 
 
@@ -26,13 +21,3 @@ def _with_schemas(_: object, engine: Engine, __: object) -> None:
     with engine.begin() as connection:
         for name in ("test_schema", "test_schema_2"):
             connection.exec_driver_sql(f"CREATE SCHEMA IF NOT EXISTS {name}")
-
-
-def pytest_collection_modifyitems(session: pytest.Session, config: pytest.Config, items: list[pytest.Item]) -> None:
-    from requirements import FAILING
-
-    _choose(session, config, items)
-    for item in items:
-        for feature, pattern in FAILING.items():
-            if re.search(pattern, item.nodeid):
-                item.add_marker(pytest.mark.xfail(reason=f"MyNode has no {feature}", strict=True))

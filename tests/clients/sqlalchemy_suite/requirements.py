@@ -1,7 +1,4 @@
-"""What SQLAlchemy's suite may expect: all that PostgreSQL 15 has, but for what MISSING names.
-
-Tests that no requirement guards are in FAILING; the suite must fail them, so that the list stays true.
-"""
+"""What SQLAlchemy's suite may expect: all that PostgreSQL 15 has, but for what MISSING names."""
 
 from __future__ import annotations
 
@@ -14,11 +11,6 @@ MISSING: Final = {
     "materialized views": "materialized_views",
 }
 """The names of requirements by the feature that they stand for."""
-
-FAILING: Final = {
-    "isolation below SERIALIZABLE": r"::test_(all_levels|non_default_isolation_level|dialect_user_setting_is_restored)",
-}
-"""Patterns of tests by the feature that they need."""
 
 _OF_POSTGRESQL: Final = """
 aggregate_order_by array_type autocommit boolean_col_expressions cast_precision_numerics_many_significant_digits
