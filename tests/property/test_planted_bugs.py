@@ -18,6 +18,7 @@ import pytest
 import structlog
 
 import mynode.machine.machine
+import mynode.transactions.advisory
 import mynode.transactions.gate
 from mynode.actors.batcher import BatcherActor
 from mynode.actors.checkpointer import CheckpointerActor
@@ -41,6 +42,7 @@ from mynode.session.standing import Standing
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
 from mynode.testing.simulation import EVERYTHING, Focus, SimulationFailed, simulate
+from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.coordinator import Coordinator
 from mynode.transactions.gate import Unapplied
 from mynode.transactions.lock_client import LockClient
@@ -267,6 +269,24 @@ BUGS = {
             "reads.without(skipped)",
             "ReadSet()",
             calm("write skew with skip locked"),
+        ),
+    ],
+    "advisory locks": [
+        Bug(
+            "a lock of the session is released at once",
+            AdvisoryLocks,
+            "settle",
+            "self._counts[lock] <= 0",
+            "True",
+            calm("advisory locks"),
+        ),
+        Bug(
+            "a revocation goes unnoticed",
+            mynode.transactions.advisory,
+            "is_revoked",
+            "return view.",
+            "return False and view.",
+            faulty("advisory locks"),
         ),
     ],
     "notifications": [

@@ -42,7 +42,8 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
         return made
 
     monkeypatch.setattr(Batch, "command", counted)
-    simulate(seed, 2, lambda _: None, focus=Focus(("counter", "transfers", "constraints", "bursts"), is_calm=True))
+    focus = Focus(("counter", "transfers", "constraints", "advisory locks"), is_calm=True)
+    simulate(seed, 2, lambda _: None, focus=focus)
     assert max(sizes) > 1
 
 

@@ -127,6 +127,10 @@ class LocksActor:
         self._leaderless_ticks = 0
         self._is_ticking = False
 
+    def holders(self) -> set[int]:
+        """The process ids of this node's sessions that hold locks; for the simulation, which aims faults at them."""
+        return self._client.holders()
+
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         try:

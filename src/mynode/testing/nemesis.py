@@ -29,6 +29,7 @@ class Nemesis:
     | processes       | killed, stopped, paused; the machine loses power; its clock jumps or runs too fast   |
     | disks           | a sync fails; power is lost in the middle of a write; the disk is full               |
     | links           | between two groups, in one direction only, from a node to its clients                |
+    | locks           | a node is cut off while one of its sessions holds a lock, so that the lock expires   |
     | by the operator | leadership is transferred, nodes join and are removed                                |
     | everything      | all machines lose power at the same moment                                           |
 
@@ -56,10 +57,11 @@ class Nemesis:
         disks: list[_Act] = [self._fail_sync, self._lose_power, self._fill]
         checkpoints: list[_Act] = [partial(self._lose_power, in_checkpoint=True)]
         links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up]
+        locks: list[_Act] = [self._cut_off_holder]
         operators: list[_Act] = [self._transfer, self._add, self._remove, self._black_out]
         for _ in range(steps):
             await trio.sleep(self._random.uniform(0.1, 1.5))
-            act = self._random.choice(self._random.choice([processes, disks, checkpoints, links, operators]))
+            act = self._random.choice(self._random.choice([processes, disks, checkpoints, links, locks, operators]))
             with suppress(MyNodeError), trio.move_on_after(5):
                 await act()
         await trio.sleep(0.5)
@@ -233,6 +235,28 @@ class Nemesis:
         await trio.sleep(self._random.uniform(0.1, 3))
         self._say("the nodes are connected again")
         self._cluster.network.heal()
+
+    async def _cut_off_holder(self) -> None:
+        """Break the connections of a node whose session keeps a lock. Other faults seldom meet one for long enough."""
+        cluster = self._cluster
+        before: set[tuple[NodeId, int]] = set()
+        for _ in range(8):
+            holders = {(node_id, pid) for node_id, node in cluster.nodes.items() for pid in node.locks.holders()}
+            if lasting := holders & before:
+                break
+            before = holders
+            await trio.sleep(0.15)
+        else:
+            return
+        victim, _ = min(lasting)
+        others = [node_id for node_id in cluster.nodes if node_id != victim]
+        self._say(f"node {victim} holds a lock, and its connections to the other nodes break")
+        cluster.network.partition([victim], others)
+        for node_id in others:
+            cluster.nodes[node_id].hung_up(victim)
+        await trio.sleep(self._random.uniform(1, 3.5))
+        self._say("the nodes are connected again")
+        cluster.network.heal()
 
     async def _cut(self) -> None:
         """Cut random links in one direction."""

@@ -47,7 +47,7 @@ def choose_workloads(names: Sequence[str]) -> Sequence[type[Workload]]:
             raise ConfigError(f'there is no workload "{name}"', hint=f"The workloads are: {', '.join(BY_NAME)}.")
     if set(names) == {SchemaChanges.name}:
         raise ConfigError("schema changes need the tables of another workload", hint="Name a second workload.")
-    return [BY_NAME[name] for name in dict.fromkeys(names or BY_NAME) if names or name != "advisory locks"]
+    return [BY_NAME[name] for name in dict.fromkeys(names or BY_NAME)]
 
 
 class Clients:

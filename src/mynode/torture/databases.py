@@ -24,8 +24,8 @@ Call: TypeAlias = tuple[str, Sequence[int | str]]
 Execute: TypeAlias = Callable[..., Awaitable[Rows]]
 """Takes a statement with `$1`, …, and its parameters."""
 
-_EXPECTED: Final = ("08", "40", "53", "55P03", "57")
-"""The SQLSTATEs that faults and conflicts may cause: connections, rollbacks, full disks, busy locks, operators."""
+_EXPECTED: Final = ("08", "40", "53", "55L01", "55P03", "57")
+"""The SQLSTATEs that faults and conflicts may cause: connections, rollbacks, full disks, locks, operators."""
 
 
 class NotDone(Exception):

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import Any, Final
 
-from mynode.base.sql_errors import SerializationFailureError
+from mynode.base.sql_errors import AdvisoryLocksLostError, SerializationFailureError
 from mynode.testing.linearizable import NEVER
 from mynode.torture.checkers import check_unique
 from mynode.torture.history import Anomaly, Level, Operation, Outcome
@@ -18,11 +18,13 @@ LONGEST_CALM_WAIT_S: Final = 25
 
 
 def check_calm(history: Iterable[Operation]) -> list[Anomaly]:
-    """While the nodes reach each other, every operation is answered, and READ COMMITTED never fails with 40001."""
+    """Without faults, every operation is answered, no lock is lost, and READ COMMITTED never fails with 40001."""
     anomalies = []
     for each in history:
         if each.returned == NEVER or each.returned - each.called > LONGEST_CALM_WAIT_S * 1e9:
             anomalies.append(Anomaly("no answer without a fault", (each,)))
+        elif each.sqlstate == AdvisoryLocksLostError.sqlstate:
+            anomalies.append(Anomaly("advisory locks lost without a fault", (each,)))
         elif each.level is Level.READ_COMMITTED and each.sqlstate == SerializationFailureError.sqlstate:
             anomalies.append(Anomaly("40001 at READ COMMITTED without a fault", (each,)))
     return anomalies

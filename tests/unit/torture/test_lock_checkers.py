@@ -45,6 +45,7 @@ BROKEN_ORDER = "notifications missing, repeated or out of order"
 CASES = [
     (check_calm, [failed("add", None, "40P01"), failed("add", None, level=Level.REPEATABLE_READ)], ""),
     (check_calm, [failed("add", None)], "40001 at READ COMMITTED without a fault"),
+    (check_calm, [failed("hold", None, "55L01")], "advisory locks lost without a fault"),
     (check_calm, [lost("add", None)], "no answer without a fault"),
     (check_calm, [done("add", 1, (0, 26 * 10**9))], "no answer without a fault"),
     (check_counter, [done("add", 2), done("add", 1), done("read", 0), done("read", 2, (10, 11))], ""),

@@ -47,7 +47,7 @@
     (check [_ test history _opts]
       (let [states (->> history (map :error) (filter vector?) (map first) (filter string?)
                         (remove (:refusals test #{}))
-                        (remove #(re-find #"^(08|40|53|57)" %)))]
+                        (remove #(re-find #"^(08|40|53|55L01|57)" %)))]
         {:valid? (empty? states) :unexpected (frequencies states)}))))
 
 (defrecord SqlClient [node conn tables run]
