@@ -62,14 +62,12 @@ NEEDS = {
 
 TIMEOUT_S = 60
 _ENVIRONMENT = {
-    "PGTZ": "America/Los_Angeles",
-    "PGDATESTYLE": "Postgres, MDY",
     "PGOPTIONS": r"-c default_transaction_isolation=read\ committed",
     "PGSSLMODE": "disable",
     "PGGSSENCMODE": "disable",
     "PGISOLATIONTIMEOUT": "5",
 }
-"""The expected output was made with these settings. A step that waits longer than the timeout is cancelled."""
+"""A step that waits longer than the timeout is cancelled."""
 
 
 def find_tester() -> Path | None:
