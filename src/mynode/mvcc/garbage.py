@@ -37,6 +37,11 @@ def note_garbage(transaction: Transaction, prefix: bytes) -> None:
     transaction.put(keyspace.GARBAGE + prefix, b"")
 
 
+def notes_within(prefix: bytes) -> tuple[bytes, bytes]:
+    """The key range of the notes about this prefix and all longer ones."""
+    return keyspace.GARBAGE + prefix, keyspace.GARBAGE + prefix + b"\xff"
+
+
 class Garbage:
     """The prefixes whose keys are garbage, in the order of collection: by version, then by prefix.
 

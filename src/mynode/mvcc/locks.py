@@ -115,6 +115,7 @@ class LockNotes(Struct):
         skipped: the rows that SKIP LOCKED has left out.
         predicates: see `Transaction.scan_for`.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
+        is_optimistic: it is the first attempt at a statement outside a transaction block, which can simply run again.
         statements: how many statements have begun; functions and triggers run more than one.
     """
 
@@ -125,6 +126,7 @@ class LockNotes(Struct):
     skipped: list[bytes] = []
     predicates: list[Predicate] = []
     reads_exactly: bool = False
+    is_optimistic: bool = False
     statements: int = 0
 
     def need(self, key: bytes, modes: Modes) -> None:

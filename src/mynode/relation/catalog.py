@@ -291,19 +291,19 @@ def _changed_keys(database: DatabaseId) -> tuple[bytes, bytes]:
 
 def read_catalog(transaction: Transaction) -> None:
     """Make the transaction conflict with any catalog change, because its result depends on the absence of a name."""
-    transaction.get(changed_key(transaction.database))
+    if transaction.record_reads:
+        transaction.reads.add_key(changed_key(transaction.database))
 
 
 def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
-    """Note a change of the catalog. Two transactions that change it conflict, and so names stay unique.
+    """Note a change of the catalog, so that those who have read all of it conflict. Temporary schemas are exempt.
 
-    A session's temporary schema is exempt, because nobody else creates names in it.
+    `transactions.schema_claims` decides which changes conflict with each other.
     """
     mark_if_new(transaction)
     if is_temporary(schema):
         transaction.put(temporary_changed_key(transaction.database), b"")
         return
-    read_catalog(transaction)
     transaction.put(changed_key(transaction.database), b"")
 
 
@@ -443,12 +443,16 @@ def discard(transaction: Transaction, before: Table, after: Table | None) -> Non
 
 
 def link(transaction: Transaction, key: RelationKey) -> None:
-    """Update `Table.referenced_by` in the record of the table `key`, after foreign keys that refer to it changed."""
-    table = current_table(transaction, key)
-    if table is None:
+    """Update `Table.referenced_by` in the record of the table `key`, after foreign keys that refer to it changed.
+
+    Nothing enters the read set: whoever else changes that list writes the same record.
+    """
+    record = transaction.read_again(table_record_key(key, transaction.database))
+    table = None if record is None else decode_relation(record)
+    if not isinstance(table, Table):
         return
-    scans = [transaction.scan(low, high) for low, high in _ranges_beside(key, transaction.database)]
-    relations = [decode_relation(record) for _, record in chain.from_iterable(scans)]
+    scans = [_records(transaction, low, high).values() for low, high in _ranges_beside(key, transaction.database)]
+    relations = [decode_relation(record) for record in chain.from_iterable(scans) if record is not None]
     children = [relation for relation in relations if isinstance(relation, Table)]
     referring = sorted(child.key for child in children if any(foreign.table == key for foreign in child.foreign_keys))
     if tuple(referring) != table.referenced_by:

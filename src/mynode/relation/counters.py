@@ -156,7 +156,7 @@ class Numbers:
     def take_id(self) -> int:
         """An id for a table or index, without a conflict over the next id.
 
-        This is for sessions with temporary tables, and for all databases but the first. Other ids are smaller.
+        Ids from the catalog's own counter are smaller.
         """
         return self._take(_IDS)
 

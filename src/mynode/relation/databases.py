@@ -36,7 +36,7 @@ from mynode.relation.catalog import (
     roles,
 )
 from mynode.relation.defaults import drop_defaults, mark_if_new
-from mynode.relation.keys import database_key, schemas_range
+from mynode.relation.keys import database_key, routines_range, schemas_range
 from mynode.relation.roles import old_defaults
 from mynode.relation.schema import Database, Schema
 
@@ -110,8 +110,9 @@ def drop_database(transaction: Transaction, name: str) -> None:
         raise ObjectInUseError(f"cannot drop {what}")
     transaction.database = database
     try:
-        for schema, _ in transaction.scan(*schemas_range(database)):
-            transaction.delete(schema)
+        for records in (schemas_range(database), routines_range(database)):
+            for key, _ in transaction.scan(*records):
+                transaction.delete(key)
         for sequence in Catalog.load(transaction).sequences.values():
             drop_sequence(transaction, sequence)
         for relation in relation_keys(transaction):

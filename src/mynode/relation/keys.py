@@ -4,7 +4,7 @@
 |--------------------------------------------|---------------------------------------------|
 | 01 "c"                                     | empty; written by all changes of the catalog|
 | 01 "ct"                                    | likewise for temporary tables; nobody reads |
-|                                            | it, so they conflict with nothing           |
+|                                            | it, so they conflict with no catalog query  |
 | 01 "g" role id (8) database id (8)         | stored defaults of settings, `defaults`     |
 | 01 "l"                                     | empty; the mark of a new cluster, `defaults`|
 | 01 "f" id (4 bytes)                        | a function's record, `routines`             |
@@ -38,6 +38,7 @@ id are stored in the order of their insertion.
 
 from __future__ import annotations
 
+from enum import Enum
 from struct import Struct
 from typing import Final
 
@@ -53,6 +54,8 @@ BEGAN_WITH_LEVELS: Final = CATALOG + b"l"
 ACCESS_CHANGED: Final = CATALOG + b"p"
 ROLES: Final = CATALOG + b"r"
 ROLES_END: Final = CATALOG + b"s"
+CLAIMS: Final = CATALOG + b"~"
+"""No record has this prefix. It is for locks on the objects in the catalog."""
 _CHANGED: Final = b"c"
 _SCHEMAS: Final = b"s"
 _TABLES: Final = b"t"
@@ -71,6 +74,28 @@ ROW_PREFIX_BYTES: Final = 5
 
 _TABLE_PREFIX: Final = Struct(">1sI")
 _INDEX_PREFIX: Final = Struct(">1sII")
+
+
+class RecordKind(Enum):
+    """The kinds of records in the catalog, by their letters. A mark defines nothing."""
+
+    DATABASE = b"b"
+    ROUTINE = b"f"
+    DEFAULTS = b"g"
+    ACCESS = b"p"
+    ROLE = b"r"
+    SCHEMA = b"s"
+    RELATION = b"t"
+    MARK = b"c"
+
+
+_KINDS: Final = {kind.value: kind for kind in RecordKind}
+
+
+def record_kind(key: bytes) -> tuple[RecordKind, DatabaseId, bytes]:
+    """For a key in the catalog: the kind of its record, its database, and the rest of the key."""
+    database, start = (_DATABASE.unpack_from(key)[2], _DATABASE.size) if key[1:2] == b"d" else (FIRST_DATABASE, 1)
+    return _KINDS.get(key[start : start + 1], RecordKind.MARK), database, key[start + 1 :]
 
 
 def database_key(name: str) -> bytes:

@@ -165,7 +165,7 @@ class Autocommit:
             answer = yield from runner.locked(coordinator, work, None, is_optimistic=is_first)
         except IndexTooBigError as needed:
             runner.standing.locks.release_all()
-            yield from IndexBuild(needed, transaction.database, self._random, runner.standing.locks).run()
+            yield from IndexBuild(needed, transaction, self._random, runner.standing.locks).run()
             return None
         except (DeadlockError, LockNotAvailableError):
             raise

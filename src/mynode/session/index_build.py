@@ -25,10 +25,8 @@ from mynode.base.ids import Version
 from mynode.base.limits import INDEX_BATCH_ROWS
 from mynode.base.sql_errors import DeadlockError, SqlError, UndefinedObjectError
 from mynode.machine.outcomes import Committed, Refused
-from mynode.mvcc.keyspace import DatabaseId
-from mynode.mvcc.locks import ACCESS_EXCLUSIVE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import Catalog, changes_catalog, current_table
+from mynode.relation.catalog import Catalog, changes_catalog, current_table, read_catalog
 from mynode.relation.index_build import (
     IndexTooBigError,
     add_batch,
@@ -39,7 +37,6 @@ from mynode.relation.index_build import (
     progress,
     unfinished,
 )
-from mynode.relation.keys import changed_key, row_prefix
 from mynode.relation.schema import Index, Table
 from mynode.relation.sorted_run import SortedRun
 from mynode.session.api import Completion
@@ -47,22 +44,25 @@ from mynode.session.effects import Backoff, OpenView
 from mynode.session.steps import Steps, WriteResult, encode_result, open_view
 from mynode.transactions.coordinator import Coordinator, Level, Submission
 from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.needed_locks import needs_of
+from mynode.transactions.schema_claims import SchemaGuard
 
 _DONE: Final = WriteResult(Completion("", -1))
 
 
 class IndexBuild:
-    """The steps in which one session builds one index."""
+    """The steps in which one session builds one index, which a statement has defined in the transaction `planned`."""
 
-    def __init__(self, needed: IndexTooBigError, database: DatabaseId, random: Random, locks: HeldLocks) -> None:
+    def __init__(self, needed: IndexTooBigError, planned: Transaction, random: Random, locks: HeldLocks) -> None:
         self._locks = locks
         self._table = needed.table.key
-        self._database = database
+        self._database = planned.database
+        self._planned = SchemaGuard(planned.view)
         self._draft = needed.draft
         self._session = random.randbytes(16)
         self._sequence = 0
         self._rows = INDEX_BATCH_ROWS
-        self._seen: Version = 0
+        self._seen: Version = planned.version
         self._run: SortedRun | None = None
 
     def run(self) -> Steps[None]:
@@ -89,11 +89,13 @@ class IndexBuild:
                 if table.index(self._draft.name) is not None:
                     return
                 add_index(transaction, table, building(self._draft))
+                if self._planned.at(view, transaction.writes) is None:
+                    return
             elif is_filled(transaction, table, index):
                 return
             else:
                 violation = self._add_batch(transaction, table, index)
-            outcome = yield from self._propose(transaction, table)
+            outcome = yield from self._propose(transaction)
             if isinstance(outcome, Committed):
                 if violation is not None:
                     raise violation
@@ -130,15 +132,17 @@ class IndexBuild:
             return error
         return None
 
-    def _propose(self, transaction: Transaction, table: Table) -> Steps[Committed | None]:
+    def _propose(self, transaction: Transaction) -> Steps[Committed | None]:
         """Returns None if the step must be taken again on a newer view. It may have been applied even then."""
         self._sequence += 1
         locks, own = self._locks, (self._locks.session, self._locks.sequence)
         locks.session, locks.sequence = self._session, self._sequence
         try:
             if changes_catalog(transaction):  # Open transactions that write the table must end first.
-                changed = changed_key(self._database)
-                yield from locks.acquire({changed: FOR_UPDATE, row_prefix(table.id): ACCESS_EXCLUSIVE})
+                read_catalog(transaction)
+                committed = Catalog.load(transaction.view, self._database)
+                needs = needs_of(transaction, transaction.writes.values, committed, locks.held, escalates=False)
+                yield from locks.acquire(needs.locks)
             coordinator = Coordinator(transaction, Level.SERIALIZABLE, locks, Catalog.load)
             submission = Submission(self._session, self._sequence, transaction.version)
             outcome = yield from coordinator.commit(submission, encode_result(_DONE), waits=False)

@@ -277,7 +277,8 @@ class Runner:
             self.standing.advisory.check(transaction.view)
         numbers = Numbers(self._engine.numbers, self.standing.last_numbers)  # an aborted run gives its numbers back
         block = self.standing.block
-        shares_ids = self.standing.temporary is None and transaction.database == FIRST_DATABASE
+        is_plain = self.standing.temporary is None and transaction.database == FIRST_DATABASE
+        shares_ids = is_plain and transaction.notes.is_optimistic
         transaction.take_id = None if shares_ids else numbers.take_id
         return ExecutionContext(
             *(transaction, parameters, now, self._random, self.now),

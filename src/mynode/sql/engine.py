@@ -43,7 +43,7 @@ from mynode.base.sql_errors import SqlError, StatementTooComplexError, Undefined
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
+from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
@@ -103,6 +103,11 @@ _READ_ONLY: Final = (
     *(ast.Query, ast.Explain, ast.ShowTables, ast.ShowColumns, ast.ShowIndexes),
     *(ast.Maintain, ast.SetConstraints),
 )
+_SKIPS_UNREAD: Final = (
+    *(plan.CreateIndex, plan.DropIndex, plan.CreateSchema, plan.DropSchema),
+    *(plan.CreateSequence, plan.ChangeTypes, plan.Move),
+)
+"""If IF [NOT] EXISTS makes such a plan skip something, it reads no record that would show the reason."""
 
 
 class SqlEngine:
@@ -470,7 +475,7 @@ def _plan(
         if catalog.routines and isinstance(node, plan.SchemaPlan):
             execute = routines.with_dependents(execute, node, parsed.ast)
         if tables.notices:
-            execute = _with_notices(execute, tuple(tables.notices))
+            execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
         if builder.uses_routines:
             execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
@@ -517,8 +522,10 @@ def nested(
     return PreparedStatement(planned, tuple, (), load_catalog, is_read_only=parsed.is_read_only), types
 
 
-def _with_notices(execute: Execute, notices: tuple[Notice, ...]) -> Execute:
+def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalog: bool) -> Execute:
     def run(context: ExecutionContext) -> Execution:
+        if reads_catalog:
+            read_catalog(context.transaction)
         completion = yield from execute(context)
         return replace(completion, notices=notices + completion.notices)
 

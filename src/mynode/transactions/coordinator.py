@@ -12,7 +12,8 @@
 | REPEATABLE READ | one                               | never                       | guards              |
 | SERIALIZABLE    | one                               | if no earlier read changed  | every read          |
 
-A statement that must move but may not fails with 40001.
+A statement that must move but may not fails with 40001. At every level, changes of the schema have a guard of their
+own (`schema_claims`).
 
 PostgreSQL locks each row when it reaches it, and evaluates only that row again if it has changed. Running the whole
 statement again keeps the executor free of waits, needs one message for all locks, and gives every statement one
@@ -53,6 +54,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
 from mynode.relation.catalog import Catalog
+from mynode.relation.keys import CATALOG_END
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenView, Steps, offer, open_view, propose_command
 from mynode.transactions.gate import fences
@@ -60,6 +62,7 @@ from mynode.transactions.guards import Guard
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of
+from mynode.transactions.schema_claims import SchemaGuard
 
 T = TypeVar("T")
 
@@ -119,7 +122,17 @@ class Coordinator:
     Invariant: a statement that raises leaves no writes and no locks behind.
     """
 
-    __slots__ = ("_advisory", "_committed_catalog", "_final", "_guards", "level", "locks", "may_move", "transaction")
+    __slots__ = (
+        "_advisory",
+        "_committed_catalog",
+        "_final",
+        "_guards",
+        "_schema",
+        "level",
+        "locks",
+        "may_move",
+        "transaction",
+    )
 
     def __init__(
         self,
@@ -136,6 +149,7 @@ class Coordinator:
         self.may_move = True
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
+        self._schema: SchemaGuard | None = None
         self._final: Transaction | None = None
         if level is not Level.SERIALIZABLE:
             transaction.records_searches = False
@@ -147,13 +161,16 @@ class Coordinator:
 
     def move_to(self, view: ReadView) -> bool:
         """Continue on a newer view, unless a read that will be validated differs there. Returns whether it does."""
-        transaction = self.transaction
+        transaction, schema = self.transaction, self._schema
+        if schema is not None and (schema := schema.at(view, transaction.writes)) is None:
+            return False
         if self.level is Level.SERIALIZABLE:
             if not (self.may_move and transaction.record_reads and self._all_reads(transaction).holds(view)):
                 return False
         elif 2 * self._guards[0].version < view.version + watermark(view):  # Soon they could not be checked any more.
             self._guards = [replace(each, version=view.version) if each.holds(view) else each for each in self._guards]
         transaction.see(view)
+        self._schema = schema
         return True
 
     def savepoint(self) -> tuple[int, int]:
@@ -178,6 +195,8 @@ class Coordinator:
             is_optimistic: the transaction is proposed next, so a small statement leaves its locks to the gate.
         """
         writes, mark = self.transaction.writes, self.locks.mark()
+        if self._schema is not None:  # A transaction that has let go of its view can find itself on a newer one.
+            self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
             return (yield from self._run_until_valid(work, savepoint, mark, is_optimistic=is_optimistic))
@@ -196,7 +215,7 @@ class Coordinator:
         restarts, reads_exactly = 0, False
         while True:
             statement = transaction.for_statement(busy)
-            statement.notes.reads_exactly = reads_exactly
+            statement.notes.reads_exactly, statement.notes.is_optimistic = reads_exactly, is_optimistic
             answer = _answer(work, statement)
             written = transaction.writes.written_since(savepoint)
             if is_optimistic and not isinstance(answer, SqlError) and _is_for_the_gate(statement, written):
@@ -208,6 +227,10 @@ class Coordinator:
                 continue
             catalog = self._committed_catalog(statement)
             needs = needs_of(statement, written, catalog, locks.held, escalates=restarts >= _RUNS_WITH_ROW_LOCKS)
+            if needs.has_claims and is_optimistic:  # This needs no fence, and proves that the view was current.
+                statement.reads.add_range(CATALOG, CATALOG_END)
+            elif needs.has_claims and self._schema is None:
+                self._schema = SchemaGuard(statement.view)
             granted = yield from locks.acquire(needs.locks)
             if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
                 granted = yield from self._advisory.view_of_grant()
@@ -231,13 +254,20 @@ class Coordinator:
         """Whether the statement's result stands, now that it has its locks."""
         if newest is None or newest.version == statement.version:
             return True
-        if not needs.guard.holds(newest):
+        if not needs.guard.holds(newest) or not needs.definitions.holds(newest):
+            return False
+        if needs.has_claims and (self._schema or SchemaGuard(statement.view)).at(newest, statement.writes) is None:
             return False
         if restarts >= _THOROUGH_RUNS or self.level is Level.REPEATABLE_READ:
             return True
         if self.level is Level.READ_COMMITTED:  # A function may have searched for something after it locked a row.
             return statement.notes.statements <= 1
         return self._all_reads(statement).holds(newest) or not self._may_restart(newest)
+
+    def _schema_at(self, schema: SchemaGuard, view: ReadView) -> SchemaGuard:
+        if (newer := schema.at(view, self.transaction.writes)) is None:
+            raise serialization_failure(self.level, "a concurrent change of the schema")
+        return newer
 
     def _may_restart(self, newest: ReadView) -> bool:
         return self.level is not Level.REPEATABLE_READ and self.move_to(newest)
@@ -286,16 +316,27 @@ class Coordinator:
 
     def final(self) -> Steps[Transaction]:
         """The transaction as it is proposed: with one version and one read set. Raises `SerializationFailureError`."""
-        if not self._guards:
+        if not self._guards and self._schema is None:
             return self.transaction
         if self._final is None:
             writes, guards = self.transaction.writes, self._guards
+            schema = self._schema if self._schema is not None and self._schema.claims(writes) else None
+            fenced = [] if schema is None else [CATALOG]
             if self.needs_fences:
                 ranges = (predicate.low for guard in guards for predicate in guard.predicates)
                 rows = (key for guard in guards for key in guard.reads.starts() if key[:1] != CATALOG)
-                yield from self.locks.acquire(fences(chain(writes.values, ranges, rows)))
+                fenced += chain(writes.values, ranges, rows)
+            if fenced:
+                yield from self.locks.acquire(fences(fenced))
             view = yield from open_view(OpenView(self.transaction.version))
             final = Transaction(view, writes=writes)
+            if schema is not None:
+                self._schema_at(schema, view)
+                final.reads.add_range(CATALOG, CATALOG_END)
+            if not guards:
+                if not Guard(self.transaction.version, self.transaction.reads).holds(view):
+                    raise serialization_failure(self.level, "read/write dependencies among transactions")
+                final.reads.add_all(self.transaction.reads)
             for guard in guards:
                 if not guard.holds(view):
                     raise serialization_failure(self.level)

@@ -7,7 +7,13 @@
 | found the parent of a foreign key   | FOR KEY SHARE            | ROW SHARE         |
 | any other guarded read of a key     | FOR SHARE                | ROW SHARE         |
 | FOR UPDATE and the like             | as it says               | ROW SHARE         |
-| written a record of the catalog     | FOR UPDATE               | ACCESS EXCLUSIVE  |
+| added an index                      | see `schema_claims`      | SHARE             |
+| added a foreign key or a trigger    | likewise                 | SHARE ROW EXCL.   |
+| changed a table in another way      | likewise                 | ACCESS EXCLUSIVE  |
+| written a view of a table           | likewise                 | ACCESS SHARE      |
+
+A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
+indexes not becoming garbage, and so survives a new index.
 
 Nobody else sees a temporary table or one that is not committed yet, so these need no locks.
 """
@@ -15,14 +21,17 @@ Nobody else sees a temporary table or one that is not committed yet, so these ne
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.mvcc.garbage import notes_within
 from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, table_of
 from mynode.mvcc.locks import (
     ACCESS_EXCLUSIVE,
+    ACCESS_SHARE,
     EXCLUSIVE,
     FOR_KEY_SHARE,
     FOR_NO_KEY_UPDATE,
@@ -32,25 +41,21 @@ from mynode.mvcc.locks import (
     ROW_EXCLUSIVE,
     ROW_SHARE,
     SHARE,
+    SHARE_ROW_EXCLUSIVE,
     Locks,
+    Modes,
     covers,
 )
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.keys import (
-    ACCESS_CHANGED,
-    DATABASES,
-    NEXT_ID,
-    changed_key,
-    row_prefix,
-    table_record_key,
-    temporary_changed_key,
-)
+from mynode.relation.catalog_codec import decode_relation
+from mynode.relation.keys import RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
 from mynode.relation.names import is_temporary
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Table
+from mynode.relation.schema import Table, View
 from mynode.transactions.guards import Guard
+from mynode.transactions.schema_claims import claims_of
 
 _SHARED: Final = FOR_KEY_SHARE | FOR_SHARE
 
@@ -59,12 +64,16 @@ class Needs(Frozen):
     """What one run of a statement needs.
 
     Attributes:
-        locks: in the order in which they are requested: the catalog, tables, rows with NOWAIT, other rows.
-        guard: what must be unchanged when they are granted.
+        locks: in the order in which they are requested: tables, the catalog, rows with NOWAIT, other rows.
+        guard: what must be unchanged when they are granted, and until COMMIT.
+        definitions: what must be unchanged only when they are granted.
+        has_claims: whether it changes the schema in a way that concerns others.
     """
 
     locks: Locks
     guard: Guard
+    definitions: Guard
+    has_claims: bool
 
 
 def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
@@ -91,7 +100,8 @@ def needs_of(
         escalates: lock whole tables instead of rows. This also happens beyond `limits.MAX_ROW_LOCKS`.
     """
     known, notes, values = shared_tables(committed), statement.notes, statement.writes.values
-    rows, records = notes.wanted.copy(), []
+    rows = notes.wanted.copy()
+    records: dict[bytes, bytes | None] = {}
     tables: Locks = {}
     for key in written:
         pause_if_due()
@@ -99,29 +109,42 @@ def needs_of(
             rows[key] = rows.get(key, 0) | (FOR_UPDATE if values[key] is None else FOR_NO_KEY_UPDATE)
             tables[key[:TABLE_BYTES]] = ROW_EXCLUSIVE
         elif key[:1] == CATALOG:
-            records.append(key)
+            records[key] = values[key]
     reads = ReadSet(is_exact=True)
     if not statement.records_searches:
         _add_rows(reads, statement.reads)
         rows.update((key, FOR_SHARE) for key in with_pauses(reads.keys) if key not in rows)
         for low in [low for low, _ in reads.ranges] + [each.low for each in notes.predicates]:
             tables.setdefault(table_of(low), ROW_SHARE)
-    catalog = _catalog_locks(records, statement, known, tables, reads) if records else {}
+    claims = claims_of(statement.view, records.items()) if records else {}
+    checked = set()  # Nobody can write these tables, and the statement has only read their rows.
+    for table, modes in _changed_tables(records, known).items() if claims else ():
+        if modes != ACCESS_SHARE and tables.get(table) != ROW_EXCLUSIVE and not notes.is_explicit:
+            checked.add(table)
+        tables[table] = tables.get(table, 0) | modes
     escalates |= len(held) + len(rows) > MAX_ROW_LOCKS
     rows = _row_locks(rows, known, tables, reads, escalates=escalates)
     tables = {table: modes for table, modes in sorted(tables.items()) if table in known}
-    for table in tables:
-        reads.add_key(known[table][1])
-    whole = {table for table, modes in tables.items() if covers(held.get(table, 0) | modes, EXCLUSIVE)}
+    definitions = ReadSet(is_exact=True)
+    for table, modes in tables.items():
+        definition, record = known[table]
+        if modes & ROW_EXCLUSIVE:
+            reads.add_key(record)
+        else:
+            definitions.add_key(record)
+            reads.add_range(*notes_within(index_prefix_of_table(definition.id)))
+    whole = checked | {table for table, modes in tables.items() if covers(held.get(table, 0) | modes, EXCLUSIVE)}
     keys = sorted(rows)
     if notes.is_explicit:
         keys.sort(key=lambda key: not rows[key] & NOWAIT)
-    locks = catalog | tables
+    locks = tables | claims
     for key in keys:
         pause_if_due()
         if not whole or table_of(key) not in whole:
             locks[key] = rows[key]
-    return Needs(locks, Guard(statement.version, reads, notes.predicates))
+    return Needs(
+        locks, Guard(statement.version, reads, notes.predicates), Guard(statement.version, definitions), bool(claims)
+    )
 
 
 def _add_rows(guarded: ReadSet, reads: ReadSet) -> None:
@@ -157,27 +180,38 @@ def _row_locks(wanted: Locks, known: Collection[bytes], tables: Locks, reads: Re
     return rows
 
 
-def _catalog_locks(
-    records: list[bytes],
-    statement: Transaction,
-    known: Mapping[bytes, tuple[Table, bytes]],
-    tables: Locks,
-    reads: ReadSet,
-) -> Locks:
-    """The locks for a change of the catalog. Adds the changed tables to `tables`, and what it has read to `reads`."""
-    changed, own = changed_key(statement.database), statement.reads
-    written = set(records) - {NEXT_ID, temporary_changed_key(statement.database)}
-    if temporary_changed_key(statement.database) in records and changed not in written:
-        return {}
-    tables.update((table, ACCESS_EXCLUSIVE) for table, (_, record) in known.items() if record in written)
-    for key in own.keys:
-        if key[:1] == CATALOG and (key != ACCESS_CHANGED or key in written):
-            reads.add_key(key)
-    if ACCESS_CHANGED in written or any(key.startswith(DATABASES) for key in written):
-        for low, high in own.ranges:  # Roles and databases belong to the whole cluster.
-            if low[:1] == CATALOG:
-                reads.add_range(low, high)
-    return dict.fromkeys(sorted(written, key=lambda key: (key != changed, key)), FOR_UPDATE)
+def _changed_tables(records: Mapping[bytes, bytes | None], known: Mapping[bytes, tuple[Table, bytes]]) -> Locks:
+    """The locks on the tables whose records have changed, and on the tables of changed views."""
+    views = [decode_relation(record) for key, record in records.items() if record and _is_relation(key)]
+    viewed = {use.table for view in views if isinstance(view, View) for use in view.uses}
+    return {
+        lock: _mode_of_change(table, records[key]) if key in records else ACCESS_SHARE
+        for lock, (table, key) in known.items()
+        if key in records or table.key in viewed
+    }
+
+
+def _is_relation(key: bytes) -> bool:
+    return record_kind(key)[0] is RecordKind.RELATION
+
+
+def _mode_of_change(old: Table, record: bytes | None) -> Modes:
+    """What only adds an index, a foreign key or a trigger concerns nobody but the table's writers."""
+    new = None if record is None else decode_relation(record)
+    if not isinstance(new, Table):
+        return ACCESS_EXCLUSIVE
+    indexes = {index.id: index for index in new.indexes}
+    only_adds = (
+        all(indexes.pop(index.id, None) in (index, replace(index, is_ready=True)) for index in old.indexes)
+        and not any(index.is_constraint for index in indexes.values())
+        and {*old.foreign_keys, *old.referenced_by, *old.triggers}
+        <= {*new.foreign_keys, *new.referenced_by, *new.triggers}
+    )
+    indexed = replace(old, indexes=new.indexes)
+    linked = replace(indexed, foreign_keys=new.foreign_keys, referenced_by=new.referenced_by, triggers=new.triggers)
+    if not only_adds or new != linked:
+        return ACCESS_EXCLUSIVE
+    return SHARE if new == indexed != old else SHARE_ROW_EXCLUSIVE
 
 
 def keys_of_rows(rows: Iterable[bytes], statement: Transaction, committed: Catalog) -> set[bytes]:

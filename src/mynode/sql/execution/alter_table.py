@@ -109,6 +109,8 @@ def _put(transaction: Transaction, before: Table, table: Table, after: plan.Alte
     parents = {foreign_key.table for foreign_key in (*before.foreign_keys, *table.foreign_keys)} | {table.key}
     for key in sorted(parents):
         link(transaction, key)
+    for foreign_key in after.foreign_keys:  # Open transactions that write the parent have not checked it.
+        put_table(transaction, _current(transaction, foreign_key.table))
 
 
 def _current(transaction: Transaction, key: RelationKey) -> Table:

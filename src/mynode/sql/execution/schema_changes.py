@@ -26,7 +26,6 @@ from mynode.relation.catalog import (
     put_sequence,
     put_table,
     put_view,
-    read_catalog,
     restarted,
     table_exists,
     with_owner,
@@ -238,13 +237,12 @@ def change_types(node: plan.ChangeTypes) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
-        read_catalog(transaction)
         for schema in node.schemas:
             if any(type_.attributes and not type_.oid for type_ in schema.types):
                 context.require_upgrade("composite types")
             types = tuple(type_ if type_.oid else _with_oids(transaction, type_) for type_ in schema.types)
             if node.tag.startswith("CREATE"):
-                types = (*types[:-1], replace(types[-1], owner=current_role(context.catalog()).id))
+                types = (*types[:-1], replace(types[-1], owner=current_role(context.unrecorded_catalog()).id))
             put_schema(transaction, replace(schema, types=types))
         for view in node.views:
             put_object(transaction, view)
@@ -261,7 +259,6 @@ def create_sequence(node: plan.CreateSequence) -> Execute:
     """CREATE SEQUENCE. The execution raises `DuplicateTableError`."""
 
     def run(context: ExecutionContext) -> Completion:
-        read_catalog(context.transaction)
         if node.sequence is not None:
             create_sequence_in_catalog(context.transaction, node.sequence)
         return Completion("CREATE SEQUENCE", -1)
@@ -298,7 +295,6 @@ def create_schema(node: plan.CreateSchema) -> Execute:
     """CREATE SCHEMA."""
 
     def run(context: ExecutionContext) -> Completion:
-        read_catalog(context.transaction)
         if node.schema is not None:
             owned = with_owner(context.transaction, node.schema)
             put_schema(context.transaction, owned if node.owner is None else replace(owned, owner=node.owner))
@@ -312,7 +308,7 @@ def rename_schema(node: plan.RenameSchema) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         move_old_defaults(context.transaction)
-        schema = context.catalog().schemas[node.schema.name]
+        schema = context.unrecorded_catalog().schemas[node.schema.name]
         drop_schema(context.transaction, schema.name)
         put_schema(context.transaction, replace(schema, name=node.new_name))
         _move(context.transaction, node.contents)
@@ -325,7 +321,6 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
     """DROP SCHEMA."""
 
     def run(context: ExecutionContext) -> Completion:
-        read_catalog(context.transaction)
         _drop(context.transaction, node.contents)
         move_old_defaults(context.transaction)
         for name in node.names:
@@ -339,7 +334,6 @@ def create_index(node: plan.CreateIndex) -> Execute:
     """CREATE INDEX. The execution raises `UniqueViolationError` or, for a table with many rows, `IndexTooBigError`."""
 
     def run(context: ExecutionContext) -> Completion:
-        read_catalog(context.transaction)
         if node.draft is not None:
             build_index(context.transaction, node.table, node.draft)
         return Completion("CREATE INDEX", -1)
@@ -351,7 +345,6 @@ def drop_indexes(node: plan.DropIndex) -> Execute:
     """DROP INDEX."""
 
     def run(context: ExecutionContext) -> Completion:
-        read_catalog(context.transaction)
         for altered in node.tables:
             put_table(context.transaction, altered)
         for key, index_id in node.indexes:

@@ -45,12 +45,13 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
     def define(context: ExecutionContext) -> Completion:
         if not context.transaction.record_reads:
             raise ReadOnlyTransactionError("cannot change a routine or a trigger in a read-only transaction")
-        read_catalog(context.transaction)
         names = TableNames(context.unrecorded_catalog())
         if isinstance(statement, syntax.TriggerChange):
             tag = change_trigger(statement, names, context)
         else:
             tag = change_routine(statement, names, context)
+        if names.notices:  # IF EXISTS may have skipped something.
+            read_catalog(context.transaction)
         return Completion(tag, -1, notices=tuple(names.notices))
 
     return plan.Compiled(without_rows(define))
