@@ -42,8 +42,8 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
         return made
 
     monkeypatch.setattr(Batch, "command", counted)
-    focus = Focus(("counter", "transfers", "constraints", "advisory locks"), is_calm=True)
-    simulate(seed, 2, lambda _: None, focus=focus)
+    focus = Focus(("counter", "transfers", "advisory locks", "bursts"), is_calm=True)
+    simulate(seed, 4 if IS_SOAK else 1, lambda _: None, focus=focus)
     assert max(sizes) > 1
 
 
