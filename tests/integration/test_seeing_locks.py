@@ -4,6 +4,7 @@ from random import Random
 
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.console import overview
 from mynode.transactions import lock_report
 from tests.support.waiting import users
 
@@ -21,6 +22,9 @@ async def test_waits_for_rows_and_tables_are_seen_from_any_node(nursery, autojum
         first, second, third = await pids_of(a, b, c)
         await a("BEGIN", "UPDATE t SET n = 0")
         short = await b.waits("UPDATE t SET n = 5 WHERE id = 'a'")
+        ((waiter, _, _, *wait),) = await c(overview._WAITS)
+        holders = [str(first), "idle in transaction", "UPDATE t SET n = $1"]
+        assert (waiter, wait) == (second, ["tuple", "t", "ExclusiveLock", *holders])
         for observer in (a, c):
             assert sorted(await observer(LOCKS)) == sorted(
                 [

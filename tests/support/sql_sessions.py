@@ -40,7 +40,6 @@ from mynode.session.session import Session
 from mynode.session.standing import Standings
 from mynode.session.steps import Steps
 from mynode.sql.engine import SqlEngine
-from mynode.sql.functions.lock_questions import ListLocks, LockList
 from tests.support.local_numbers import LocalNumbers
 from tests.support.page_engine import memory_engine
 
@@ -106,8 +105,6 @@ class SessionDatabase:
                 return self.apply(command)
             case CollectMarks():
                 return CollectedMarks(1, ())
-            case ListLocks():
-                return LockList()
             case Limit() | Backoff() | Emit():
                 return None
             case _:

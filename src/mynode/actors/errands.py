@@ -136,6 +136,7 @@ class ErrandsActor:
         self._silent: set[NodeId] = set()
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
+        backends.locks = backends.blockers = wait_for
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
 
     # --- called by statements -----------------------------------------------------------------------------------------

@@ -18,6 +18,7 @@ from mynode.session.listeners import Listener, Listeners, SendSignal
 from mynode.session.signals import Signal
 from mynode.session.statistics import Statistics
 from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
 from mynode.transactions.advisory import AdvisoryLocks
 
 if TYPE_CHECKING:
@@ -60,7 +61,8 @@ class Backends:
     Attributes:
         elsewhere: waits for the rows of other nodes' sessions: all of them, or the one with a process id.
         signal_elsewhere: like `signal`, for a session of another node.
-        all_upgraded: returns whether all members can deliver notifications. The node sets these three.
+        locks, blockers: wait for the leader's answer to a question about locks.
+        all_upgraded: returns whether all members can deliver notifications. The node sets all these.
     """
 
     def __init__(self, node_id: NodeId, statistics: Statistics) -> None:
@@ -69,6 +71,8 @@ class Backends:
         self.listeners = Listeners()
         self.elsewhere: Callable[[int | None], Sequence[BackendRow]] = lambda pid: ()
         self.signal_elsewhere: Callable[[int, bool], bool] = lambda pid, terminates: False
+        self.locks: Callable[[ListLocks | ListWaits], LockList | None] = lambda question: LockList()
+        self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
         self.all_upgraded: Callable[[], bool] = lambda: True
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
@@ -223,6 +227,14 @@ class Backend:
         """Like `Backends.signal`, for a session of any node."""
         backends = self._backends
         return (backends.signal if node_of(pid) == backends.node_id else backends.signal_elsewhere)(pid, terminates)
+
+    def locks(self, question: ListLocks | ListWaits) -> LockList | None:
+        """The locks of the cluster."""
+        return self._backends.locks(question)
+
+    def blockers(self, pid: int) -> tuple[int, ...]:
+        """The sessions for which this one waits."""
+        return self._backends.blockers(FindBlockers(pid)).pids
 
     # --- notifications ------------------------------------------------------------------------------------------------
 

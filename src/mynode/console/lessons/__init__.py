@@ -44,6 +44,11 @@ LESSONS: Final[Mapping[str, Lesson]] = {
     "write-skew": Lesson(
         "Write skew is refused", "Two transactions, each right on its own.", played(transactions.write_skew)
     ),
+    "levels": Lesson(
+        "Three isolation levels",
+        "The same two transactions, with three different endings.",
+        played(transactions.levels),
+    ),
     "retry": Lesson("A retry is applied once", "The answer is lost; was it written?", played(transactions.retry)),
     "snapshot": Lesson(
         "A node was away too long", "The log that it needs is gone, so it gets a snapshot.", played(consensus.snapshot)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 import trio
 
 from mynode.base.errors import MyNodeError
@@ -9,6 +11,9 @@ from mynode.base.invariant import invariant, unreachable
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.console.lessons.consensus import prepare
 from mynode.console.lessons.stage import Stage
+
+_BALANCE: Final = "SELECT balance FROM account WHERE name = 'Ada'"
+_DEPOSIT: Final = "UPDATE account SET balance = balance + 10 WHERE name = '{}' RETURNING balance"
 
 
 async def stale_read(stage: Stage) -> None:
@@ -92,11 +97,84 @@ async def write_skew(stage: Stage) -> None:
             unreachable("the second transaction is refused")
     stage.step(
         "One doctor stays",
-        "The program runs the transaction again, sees that one doctor is left, and keeps Grace on call. With the "
-        "default settings of most databases, both would have gone home. That mistake is called write skew.",
+        "The program runs the transaction again, sees that one doctor is left, and keeps Grace on call. At the "
+        "two weaker isolation levels, both would have gone home. That mistake is called write skew.",
     )
     invariant(await stage.run(count) == 1, "one doctor stays")
     await trio.sleep(0.02)
+
+
+async def levels(stage: Stage) -> None:
+    """At each level, a transaction waits for a row, and another one commits a change of what it has read."""
+    leader = await prepare(stage)
+    await stage.run("CREATE TABLE account (name TEXT PRIMARY KEY, balance INTEGER)")
+    await stage.run("INSERT INTO account VALUES ('Ada', 100), ('Grace', 100)")
+    await trio.sleep(0.2)
+    first, second = (stage.client.session(node=node % 5) for node in (leader, leader + 1))
+    answers: list[object] = []
+
+    async def ask(sql: str) -> None:
+        try:
+            answers.extend(row[0] for row in (await second.execute(sql)).rows)
+        except SerializationFailureError as error:
+            answers.append(error.sqlstate)
+            await second.rollback()
+
+    async def both_deposit(level: str, tasks: trio.Nursery) -> None:
+        await second.execute(f"BEGIN ISOLATION LEVEL {level}")
+        await ask(_BALANCE)
+        await first.begin()
+        await first.execute(_DEPOSIT.format("Ada"))
+        tasks.start_soon(ask, _DEPOSIT.format("Ada"))
+        await trio.sleep(0.03)
+
+    async def read_and_deposit_elsewhere(level: str) -> None:
+        await second.execute(f"BEGIN ISOLATION LEVEL {level}")
+        await ask(_BALANCE)
+        await first.execute(_DEPOSIT.format("Ada"))
+        await ask(_BALANCE)
+        await ask(_DEPOSIT.format("Grace"))
+        await ask("COMMIT")
+        await trio.sleep(0.01)
+
+    async with first, second:
+        stage.step(
+            "Writers wait for each other",
+            "Ada has 100. One program reads that. Another, at a different node, adds 10 and has not committed yet. Now "
+            "the first wants to add 10 too. The leader keeps the locks of all nodes, and lets it wait. That is the "
+            "same at every level.",
+        )
+        async with trio.open_nursery() as tasks:
+            await both_deposit("READ COMMITTED", tasks)
+            stage.step(
+                "READ COMMITTED goes on",
+                "The lock's holder commits. The waiting statement runs again on the new balance, and makes it 120, "
+                "although its transaction has just read 100. Each statement sees what was committed before it.",
+            )
+            await first.commit()
+        await second.commit()
+        stage.step(
+            "REPEATABLE READ refuses",
+            "The same again, one level up. Now the transaction keeps one view, in which Ada has 120. It cannot change "
+            "a row that has changed since, so its wait ends with the error 40001: try again. SERIALIZABLE would too.",
+        )
+        async with trio.open_nursery() as tasks:
+            await both_deposit("REPEATABLE READ", tasks)
+            await first.commit()
+        stage.step(
+            "REPEATABLE READ allows other rows",
+            "The program reads Ada's balance twice, and gets 130 both times, though the other has added 10 in between. "
+            "Then it writes to Grace's account. Nobody else has changed that row, so it commits, even if what it "
+            "writes depends on the outdated 130.",
+        )
+        await read_and_deposit_elsewhere("REPEATABLE READ")
+        stage.step(
+            "SERIALIZABLE checks every read",
+            "The same at MyNode's default level. The COMMIT fails with 40001, because Ada's balance has changed since "
+            "it was read. So whatever commits could have run alone. In return, programs must be ready to try again.",
+        )
+        await read_and_deposit_elsewhere("SERIALIZABLE")
+    invariant(answers == [100, 120, 120, "40001", 130, 130, 110, 140, 140, 120, "40001"], "each level acts as told")
 
 
 async def retry(stage: Stage) -> None:

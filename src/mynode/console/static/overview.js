@@ -1,4 +1,4 @@
-// The page for operators: nodes, tables, sessions and slow statements; see console/overview.py.
+// The page for operators: nodes, tables, waits, sessions and slow statements; see console/overview.py.
 
 import { post } from "./api.js";
 import { find, html, number, table, update } from "./dom.js";
@@ -15,6 +15,8 @@ function time(ms) {
   const [length, unit] = units.find(([each]) => ms >= each) ?? [1, "ms"];
   return `${(ms / length).toFixed(1)} ${unit}`;
 }
+
+const LOCKED = { tuple: "a row of", relation: "table", fence: "the commits of", advisory: "advisory lock", object: "the catalog" };
 
 const code = (text) => html("code", {}, text);
 const fill = (id, columns, rows) => update(find(id), rows.length ? table(columns, rows) : html("p", { class: "hint" }, "None."));
@@ -54,11 +56,16 @@ async function refresh() {
   if (find("overview").hidden) return;
   showOverview(REFRESH_MS);
   if (document.hidden) return;
-  const { tables, sessions, statements, errors } = await post("/api/overview", {});
+  const { tables, waits, sessions, statements, errors } = await post("/api/overview", {});
   update(find("unanswered"), ...errors.map(([node, error]) => html("p", { class: "wrong" }, `Node ${node} is missing below: ${error}`)));
   if (!tables) return;
   fill("tables", ["table", "owner", "data", "indexes"], tables.map(([, schema, name, owner, own, total]) =>
     [schema === "public" ? name : `${schema}.${name}`, owner, size(own), size(total - own)]));
+  fill("waits", ["session", "began", "statement", "wants", "mode", "waits for", "which is", "with the statement"],
+    waits.map(([, pid, age, query, type, name, mode, blockers, state, theirs]) => [
+      ...[pid, `${time(1000 * age)} ago`, code(query), type === "object" ? LOCKED[type] : `${LOCKED[type]} ${name ?? "(another database)"}`],
+      ...[mode, blockers, state ?? "", code(theirs ?? "")],
+    ]));
   fill("sessions", ["node", "session", "user", "database", "state", "began", "statement"], sessions.sort((a, b) => a[0] - b[0]).map((row) =>
     [...row.slice(0, 5), `${time(1000 * row[5])} ago`, code(row[6])]));
   fill("slow", ["total", "mean", "longest", "calls", "errors", "statement"], merged(statements).map(({ query, calls, errors: failed, total, longest }) =>

@@ -7,7 +7,6 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from mynode.base.pausing import wait_for
 from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID
@@ -24,9 +23,10 @@ _WAIT_EVENTS: Final[Mapping[LockType, str]] = {"tuple": "transactionid"}
 
 def _activity(context: BackendContext) -> Iterator[Row]:
     """As in PostgreSQL, most columns are hidden from other users."""
-    rows, catalog = context.backend().rows(None, context.present()), context.unrecorded_catalog()
+    backend, catalog = context.backend(), context.unrecorded_catalog()
+    rows = backend.rows(None, context.present())
     # A request has many locks, and only the leader knows for which of them it waits, if for any.
-    waits: LockList | None = wait_for(ListWaits()) if any(row.wait_event_type == "Lock" for row in rows) else None
+    waits = backend.locks(ListWaits()) if any(row.wait_event_type == "Lock" for row in rows) else None
     events = {lock.pid: ("Lock", _WAIT_EVENTS.get(lock.type, lock.type)) for lock in waits.locks} if waits else {}
     for row in rows:
         role = catalog.roles.get(row.usename)
@@ -42,7 +42,7 @@ def _activity(context: BackendContext) -> Iterator[Row]:
 def _locks(context: BackendContext) -> Iterator[Row]:
     """The key of a lock does not always name its database. Then it is that of its session."""
     backend, catalog = context.backend(), context.unrecorded_catalog()
-    listed: LockList = wait_for(ListLocks())
+    listed = backend.locks(ListLocks()) or LockList()
     own, elsewhere = {table.id for table in catalog.tables.values()}, {}
     if any(lock.advisory is None and lock.table not in own for lock in listed.locks):
         elsewhere = {row.pid: _oid(catalog, row.datname) for row in backend.rows(None, context.present())}

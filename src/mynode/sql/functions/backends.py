@@ -17,12 +17,15 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import OPERATOR, identity, reached
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList
 from mynode.sql.functions.series import returning
 from mynode.sql.functions.sleeping import Sleep
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, TEXT, VOID
+from mynode.values.arrays import Array, elements
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, TEXT, VOID, array_of
 
 _Time: TypeAlias = Annotated[int, Meta(ge=0, le=1000 * MAX_TIME_MS)]
 """Microseconds since 1970."""
+_INTEGERS: Final = array_of(INTEGER) or INTEGER
 _POLL_S: Final = 0.02
 
 
@@ -68,6 +71,12 @@ class SessionBackend(Protocol):
 
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Cancel a session's statement, or terminate the session. Returns whether there is such a session."""
+
+    def locks(self, question: ListLocks | ListWaits) -> LockList | None:
+        """The locks of the cluster."""
+
+    def blockers(self, pid: int) -> tuple[int, ...]:
+        """The sessions for which this one waits."""
 
     def notify(self, transaction: Transaction, channel: str, payload: str) -> None:
         """Send a notification when the transaction commits."""
@@ -141,6 +150,14 @@ def _signal(context: BackendContext, pid: int, timeout_ms: int = 0, *, terminate
     return not timeout_ms
 
 
+def _blocking_pids(context: BackendContext, pid: int) -> Array:
+    return context.backend().blockers(pid)
+
+
+def _is_blocked(context: BackendContext, pid: int, by: Array) -> bool:
+    return not set(_blocking_pids(context, pid)).isdisjoint(elements(by))
+
+
 def notify(context: BackendContext, channel: str | None, payload: str | None) -> str:
     """NOTIFY and `pg_notify`."""
     context.backend().notify(context.writer or context.transaction, channel or "", payload or "")
@@ -163,6 +180,8 @@ BACKENDS: Final = (
     _VOLATILE("pg_cancel_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=False)),
     _VOLATILE("pg_terminate_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=True)),
     _VOLATILE("pg_terminate_backend", (INTEGER, BIGINT), BOOLEAN, partial(_signal, terminates=True)),
+    _VOLATILE("pg_blocking_pids", (INTEGER,), _INTEGERS, _blocking_pids),
+    _VOLATILE("pg_isolation_test_session_is_blocked", (INTEGER, _INTEGERS), BOOLEAN, _is_blocked),
     _VOLATILE("pg_notify", (TEXT, TEXT), VOID, notify, strict=False),
     _VOLATILE("pg_notification_queue_usage", (), FLOAT, _queue_usage),
     returning("pg_listening_channels", (), (("pg_listening_channels", TEXT),), _channels, takes_context=True),

@@ -1,25 +1,20 @@
-"""What statements ask the leader about locks, its answers, and `pg_blocking_pids`.
+"""What statements ask the leader about locks, and its answers.
 
 `transactions.lock_report` answers, and `catalog.activity` makes the rows of `pg_locks`.
 """
 
 from __future__ import annotations
 
-from functools import partial
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Literal, TypeAlias
 
 from msgspec import Meta
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import Errand, wait_for
-from mynode.sql.functions.function import Function
-from mynode.values.arrays import Array, elements
-from mynode.values.types import BOOLEAN, INTEGER, array_of
+from mynode.base.pausing import Errand
 
 _Pid: TypeAlias = Annotated[int, Meta(ge=0, lt=2**31)]
 _Id: TypeAlias = Annotated[int, Meta(ge=0, lt=2**32)]
 LockType: TypeAlias = Literal["relation", "tuple", "advisory", "object", "fence"]
-_INTEGERS: Final = array_of(INTEGER) or INTEGER
 
 
 class Lock(Frozen):
@@ -65,19 +60,3 @@ class Blockers(Frozen, tag="blockers"):
 
 
 LockQuestion: TypeAlias = ListLocks | ListWaits | FindBlockers
-
-
-def _blocking_pids(pid: int) -> Array:
-    blockers: Blockers = wait_for(FindBlockers(pid))
-    return blockers.pids
-
-
-def _is_blocked(pid: int, by: Array) -> bool:
-    return not set(_blocking_pids(pid)).isdisjoint(elements(by))
-
-
-_VOLATILE: Final = partial(Function, volatile=True)
-LOCK_QUESTIONS: Final = (
-    _VOLATILE("pg_blocking_pids", (INTEGER,), _INTEGERS, _blocking_pids),
-    _VOLATILE("pg_isolation_test_session_is_blocked", (INTEGER, _INTEGERS), BOOLEAN, _is_blocked),
-)

@@ -53,7 +53,6 @@ from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
 from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
-from mynode.sql.functions.lock_questions import LOCK_QUESTIONS
 from mynode.sql.functions.mathematics import MATHEMATICS
 from mynode.sql.functions.number_reading import NUMBER_READING
 from mynode.sql.functions.number_templates import NUMBER_TEMPLATES
@@ -124,7 +123,6 @@ FUNCTIONS: Final = (
     *SERIES,
     *SLEEPING,
     *BACKENDS,
-    *LOCK_QUESTIONS,
     *ADVISORY_LOCKS,
     *JSON_VALUES,
     *JSON_READING,
