@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection, Iterator
-from itertools import islice
+from itertools import islice, pairwise
 from typing import Final
 
 from mynode.base.ids import NodeId
@@ -225,22 +225,34 @@ class LockTable:
         """A cycle of waits through the owner that no other order of the queues avoids; empty if there is none."""
         if self._queues.keys().isdisjoint(owner.held):
             return []
-        cycle = self._cycle(owner, with_queue=False)
-        if cycle:
+        if cycle := self._cycle(owner, with_queue=False):
             return cycle
+        cycle = self._cycle(owner, with_queue=True)
+        return [] if not cycle or self._reorder(owner) else cycle
+
+    def _reorder(self, owner: Owner) -> bool:
+        """Let waiters overtake others until no cycle is left. If that fails, the queues stay as they were.
+
+        Whoever is overtaken begins to wait for the overtaker, so each new cycle leads through one of those.
+        """
+        suspects, before = [owner], dict[bytes, list[Owner]]()
         for _ in range(_REORDERINGS):
-            cycle = self._cycle(owner, with_queue=True)
-            if not cycle:
-                break
-            for waiter, awaited in zip(cycle, [*cycle[1:], owner], strict=True):
+            cycle = next(filter(None, (self._cycle(each, with_queue=True) for each in suspects)), None)
+            if cycle is None:
+                self._changed.update(dict.fromkeys(before))
+                return True
+            # From the end, so that the newcomer is the last who may overtake.
+            for waiter, awaited in reversed(list(pairwise([*cycle, cycle[0]]))):
                 if awaited not in self.blockers(waiter, with_queue=False):
                     key = waiter.steps[0][0]
                     queue = self._queues[key]
+                    before.setdefault(key, queue.copy())
                     queue.remove(waiter)
                     queue.insert(queue.index(awaited), waiter)
-                    self._changed[key] = None
+                    suspects.append(waiter)
                     break
-        return cycle
+        self._queues.update(before)
+        return False
 
     def _cycle(self, start: Owner, *, with_queue: bool) -> list[Owner]:
         """A path in the waits-for graph from `start` back to it, by depth-first search."""
@@ -267,4 +279,4 @@ class LockTable:
         wanted = {(owner.steps[0][0], owner) for owner in owners if owner.request is not None}
         invariant(len(waiting) == len(wanted) and set(waiting) == wanted, "a request waits in one queue")
         invariant(all(any(self.blockers(owner)) for _, owner in waiting), "nobody waits who could be granted")
-        invariant(not any(self._cycle(owner, with_queue=False) for _, owner in waiting), "there is no deadlock")
+        invariant(not any(self._cycle(owner, with_queue=True) for _, owner in waiting), "there is no deadlock")

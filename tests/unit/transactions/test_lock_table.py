@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from mynode.mvcc.locks import CONFLICTS, NOWAIT, ROW_MODES, SESSION_EXCLUSIVE, SESSION_SHARE, TABLE_MODES
-from mynode.transactions.lock_messages import Acquire, Holder
+from mynode.transactions.lock_messages import Acquire, Holder, Queued
 from mynode.transactions.lock_table import LockTable, Owner
 
 MODES = {
@@ -39,3 +39,21 @@ def test_holders_never_conflict_and_nobody_waits_for_ever(seed):
         for one, other in combinations(owners, 2):
             assert not any(CONFLICTS[modes] & other.held.get(key, 0) for key, modes in one.held.items())
         assert any(each.request is None for each in owners)
+
+
+def test_a_cycle_of_queue_orders_lets_the_earlier_waiter_overtake():
+    table, owners = LockTable(), [Owner(1, Holder(pid, bytes([pid]), 1)) for pid in range(4)]
+    reads, drops = TABLE_MODES["ACCESS SHARE"], TABLE_MODES["ACCESS EXCLUSIVE"]
+    requests = (
+        (0, b"a", reads),
+        (1, b"b", reads),
+        (2, b"a", drops),
+        (3, b"b", drops),
+        (0, b"b", reads),
+        (1, b"a", reads),
+    )
+    for number, (pid, key, mode) in enumerate(requests):
+        table.acquire(owners[pid], Acquire(owners[pid].holder, number, {key: mode}))
+        table.wake()
+    assert [request.number for _, request in table.granted] == [0, 1, 4]
+    assert all(isinstance(answer, Queued) for _, answer in table.answers)
