@@ -66,6 +66,14 @@ async def test_notifications_follow_their_transactions(nursery, autojump_clock):
                 await run(first, f"SELECT pg_notify({arguments})")
 
 
+async def test_a_sender_hears_itself_before_each_reply(nursery, autojump_clock):
+    async with sessions(nursery) as (_, (_, session, _)):
+        await run(session, "LISTEN a")
+        for _ in range(3):
+            await run(session, "BEGIN", "NOTIFY a", "COMMIT")
+            assert len(session.take_notifications()) == 1
+
+
 async def test_listening_follows_its_transaction(nursery, autojump_clock):
     async with sessions(nursery) as (_, (sender, listener, _)):
         await run(listener, "BEGIN", "LISTEN a", "SAVEPOINT s", "LISTEN b", "ROLLBACK TO s", "NOTIFY a", "NOTIFY b")

@@ -21,6 +21,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
 from mynode.base.sql_errors import DeadlockError, SqlError
 from mynode.machine.commands import TransactionCommand, encode_command
+from mynode.mvcc.keyspace import NOTIFICATIONS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import changes_catalog
@@ -228,6 +229,8 @@ class ShortStatements:
                 return None
             if not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
                 return None
+            if standing.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
+                return None  # It must hear itself before its reply, and a batcher can answer before this node applies.
             submission = self._explicit.submission_of(request, coordinator)
             command = yield from command_of(submission, (yield from coordinator.final()), ENCODED_COMMIT)
             if not isinstance(command, TransactionCommand):
