@@ -137,7 +137,8 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
         case Index() as index:
             words = "PRIMARY KEY" if index.is_primary else "UNIQUE" + _nulls(index)
-            return f"{words} ({_names(table, (column.ordinal for column in index.columns))}){_modes(index)}"
+            included = f" INCLUDE ({_names(table, index.included)})" if index.included else ""
+            return f"{words} ({_names(table, (column.ordinal for column in index.columns))}){included}{_modes(index)}"
         case Check() as check:
             return check_definition(check, table, pretty=pretty)
         case ForeignKey() as foreign:

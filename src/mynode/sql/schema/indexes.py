@@ -257,9 +257,12 @@ def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str],
                 f'column "{column.name}" appears twice in unique constraint', position=column.position
             )
         ordinals.append(ordinal)
-    _check_count(len(ordinals), constraint.position)
+    included = tuple(_ordinal(table, column) for column in constraint.included)
+    _check_count(len(ordinals) + len(included), constraint.position)
     columns = tuple(map(KeyColumn, ordinals))
-    defaults = default_names(table.name, [table.columns[ordinal].name for ordinal in ordinals], _CONSTRAINT)
+    defaults = default_names(
+        table.name, [table.columns[ordinal].name for ordinal in (*ordinals, *included)], _CONSTRAINT
+    )
     if constraint.is_primary:
         defaults = default_names(table.name, (), "pkey")
     for name in defaults if constraint.name is None else (constraint.name,):
@@ -271,6 +274,7 @@ def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str],
             is_constraint=True,
             deferred=constraint.deferred,
             nulls_are_equal=constraint.nulls_are_equal,
+            included=included,
             is_primary=constraint.is_primary,
         )
         if not is_taken(name) or unfinished(table, draft) is not None:

@@ -109,7 +109,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
         if index.is_constraint:
             columns = named(column.ordinal for column in index.columns)
             modes = index.deferrable, index.deferred, index.nulls_are_equal, index.is_primary
-            yield ast.Unique(None, columns, like.position, *modes)
+            yield ast.Unique(None, columns, like.position, *modes, named(index.included))
 
 
 def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> Index:

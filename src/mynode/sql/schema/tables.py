@@ -184,12 +184,16 @@ def _primary_key(statement: ast.CreateTable, ordinals: dict[str, int]) -> Primar
 
 
 def key_ordinals(constraint: ast.PrimaryKey | ast.Unique, ordinals: Mapping[str, int]) -> tuple[int, ...]:
-    """The ordinals of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`."""
+    """The ordinals of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`.
+
+    Rows are stored by this key, so it includes all columns anyway. Those of INCLUDE only have to exist.
+    """
+    for column in (*constraint.columns, *constraint.included):
+        if column.name not in ordinals:
+            raise UndefinedColumnError(f'column "{column.name}" named in key does not exist', position=column.position)
     key_columns: list[int] = []
     for column in constraint.columns:
-        ordinal = ordinals.get(column.name)
-        if ordinal is None:
-            raise UndefinedColumnError(f'column "{column.name}" named in key does not exist', position=column.position)
+        ordinal = ordinals[column.name]
         if ordinal in key_columns:
             raise DuplicateColumnError(
                 f'column "{column.name}" appears twice in primary key constraint', position=column.position

@@ -147,15 +147,16 @@ class ColumnDefinition(Located):
 
 
 class PrimaryKey(Located):
-    """`[CONSTRAINT name] PRIMARY KEY (columns)`, or PRIMARY KEY in the definition of a column."""
+    """`[CONSTRAINT name] PRIMARY KEY (columns) [INCLUDE (included)]`, or PRIMARY KEY in the definition of a column."""
 
     name: str | None
     columns: tuple[Identifier, ...]
     position: int
+    included: tuple[Identifier, ...] = ()
 
 
 class Unique(Located):
-    """`[CONSTRAINT name] UNIQUE (columns)`, or UNIQUE in the definition of a column.
+    """`[CONSTRAINT name] UNIQUE (columns) [INCLUDE (included)]`, or UNIQUE in the definition of a column.
 
     Attributes:
         nulls_are_equal: whether NULLS NOT DISTINCT is written.
@@ -169,6 +170,7 @@ class Unique(Located):
     deferred: bool = False
     nulls_are_equal: bool = False
     is_primary: bool = False
+    included: tuple[Identifier, ...] = ()
 
 
 class Check(Located):

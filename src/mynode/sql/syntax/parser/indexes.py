@@ -12,14 +12,13 @@ from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_column,
-    parse_columns,
     parse_operator_class,
     parse_table,
     skip_only,
     skip_storage_parameters,
 )
 from mynode.sql.syntax.parser.order import parse_direction
-from mynode.sql.syntax.parser.tables import parse_nulls, parse_stored_expression
+from mynode.sql.syntax.parser.tables import parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.tokens import IDENTIFIER
 
 _METHODS: Final = ("btree", "hash", "gin")
@@ -49,10 +48,7 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     if unique and method == "gin":
         raise FeatureNotSupportedError('access method "gin" does not support unique indexes', position=position)
     columns = parse_index_columns(cursor)
-    included: tuple[ast.Identifier, ...] = ()
-    if cursor.token.value == "include":
-        cursor.advance()
-        included = parse_columns(cursor)
+    included = parse_included(cursor)
     nulls_are_equal = parse_nulls(cursor)
     if cursor.accept("WITH"):
         skip_storage_parameters(cursor)

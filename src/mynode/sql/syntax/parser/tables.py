@@ -166,10 +166,11 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
     position = cursor.token.position
     constraint: ast.TableConstraint
     if cursor.accept_words("PRIMARY", "KEY"):
-        constraint = _parse_primary_key(cursor, name, parse_columns(cursor), position)
+        constraint = _parse_primary_key(cursor, name, parse_columns(cursor), position, parse_included(cursor))
     elif cursor.accept("UNIQUE"):
         nulls_are_equal = parse_nulls(cursor)
-        constraint = ast.Unique(name, parse_columns(cursor), position, *_parse_modes(cursor), nulls_are_equal)
+        columns, included = parse_columns(cursor), parse_included(cursor)
+        constraint = ast.Unique(name, columns, position, *_parse_modes(cursor), nulls_are_equal, included=included)
     elif cursor.accept("CHECK"):
         constraint = ast.Check(name, _parse_condition(cursor), None, position)
     elif cursor.accept_words("FOREIGN", "KEY"):
@@ -279,13 +280,25 @@ def _refuse_modes(cursor: Cursor) -> None:
 
 
 def _parse_primary_key(
-    cursor: Cursor, name: str | None, columns: tuple[ast.Identifier, ...], position: int
+    cursor: Cursor,
+    name: str | None,
+    columns: tuple[ast.Identifier, ...],
+    position: int,
+    included: tuple[ast.Identifier, ...] = (),
 ) -> ast.PrimaryKey | ast.Unique:
     """The modes after a primary key."""
     deferrable, deferred = _parse_modes(cursor)
     if deferrable:
-        return ast.Unique(name, columns, position, deferrable, deferred, is_primary=True)
-    return ast.PrimaryKey(name, columns, position)
+        return ast.Unique(name, columns, position, deferrable, deferred, is_primary=True, included=included)
+    return ast.PrimaryKey(name, columns, position, included)
+
+
+def parse_included(cursor: Cursor) -> tuple[ast.Identifier, ...]:
+    """`[INCLUDE (column, ...)]`."""
+    if cursor.token.value != "include":
+        return ()
+    cursor.advance()
+    return parse_columns(cursor)
 
 
 def parse_nulls(cursor: Cursor) -> bool:
