@@ -57,6 +57,7 @@ def see_the_overview(page: Page) -> None:
     expect(page.locator("#tables td").first).to_have_text("t")
     expect(page.locator("#slow")).to_contain_text("SELECT $1 AS greeting")
     expect(page.locator("#sessions")).to_contain_text("SHOW TRACE")
+    expect(page.locator("#waits")).to_have_text("None.")
 
 
 def run_statements(page: Page) -> None:
