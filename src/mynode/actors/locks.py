@@ -239,7 +239,7 @@ class LocksActor:
         self._client.follow(change.term if has_locks else None)
         if change.leader == self._node_id:
             members = [node for node in change.members if self._has_locks(node)]
-            awaited = [node for node in members if node not in self._unreachable]
+            awaited = [node for node in members if node not in self._unreachable and node != change.silent]
             self._manager = LockManager(change.term, change.last_index, members, awaited, self._has_locks)
         for number, ask in list(self._asks.items()):
             if ask.view is not None:

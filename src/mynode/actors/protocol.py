@@ -358,12 +358,18 @@ class Appended(Frozen):
 
 
 class NewLeader(Frozen):
-    """From raft: the term or its leader has changed. `last_index` is the end of this node's log."""
+    """From raft: the term or its leader has changed.
+
+    Attributes:
+        last_index: the end of this node's log.
+        silent: if this node leads, the leader whose silence has caused the election.
+    """
 
     term: Term
     leader: NodeId | None
     last_index: LogIndex
     members: Sequence[NodeId]
+    silent: NodeId | None
 
 
 class WakeUp(Frozen):

@@ -171,6 +171,7 @@ class RaftActor:
         self._operators = OperatorAsks(core.status().node_id)
         self._admitting: Term | None = None
         """The term of the `AdmitProposals` in the running step."""
+        self._last_leader: NodeId | None = None
         self.leader_changes = 0
         self.leader: AsyncValue[LeaderChange | None] = AsyncValue(None)
         self.removed = trio.Event()
@@ -512,11 +513,14 @@ class RaftActor:
         )
 
     def _announce(self, change: LeaderChange) -> None:
-        news = NewLeader(change.term, change.leader, self._core.last_index, tuple(self.membership.members))
+        is_heard = self._core.was_told_to_campaign or self._last_leader == change.leader
+        silent = None if is_heard else self._last_leader
+        news = NewLeader(change.term, change.leader, self._core.last_index, tuple(self.membership.members), silent)
         self._locks.post(news)
         self._front.post(news)
         if change.leader is not None:
             self.leader_changes += 1
+            self._last_leader = change.leader
         log.info("leader", term=change.term, leader=change.leader, role=change.role.value)
         self.leader.value = change
 

@@ -133,6 +133,8 @@ class RaftCore:
         self._term_before: Term = self._state.term
         """The term when the running step began."""
         self._announced: tuple[Term, Role, NodeId | None] = (self._state.term, Role.FOLLOWER, None)
+        self.was_told_to_campaign = False
+        """Whether this node's last campaign was a transfer. If not, a majority had ceased to hear from a leader."""
 
     def step(
         self, events: Sequence[Event], clock_ms: float | None = None, time_ms: Callable[[], int] = lambda: 0
@@ -509,6 +511,7 @@ class RaftCore:
         state = self._state
         state.role = next_role(state.role, cause)
         self._begin_term(state.term + 1, voted_for=state.node_id)
+        self.was_told_to_campaign = transfer
         self._election.start_vote(transfer=transfer)
 
     def _count_votes(self) -> None:
