@@ -138,6 +138,8 @@ class OpenSession:
 
     def begin(self, now: float) -> None:
         """A statement begins."""
+        if self._ending is not None:
+            self.release_idle(now)
         self.started, self._rows, self._sqlstate, self._is_running = now, 0, None, True
         if not self.session.holds_view:
             self.view_deadline = inf
