@@ -108,7 +108,11 @@ class WriteSet:
 
     def rollback_to(self, savepoint: int) -> None:
         """Undo every write since the savepoint. The savepoint stays; those inside it are forgotten."""
-        for undo in reversed(self._undo[savepoint:]):
+        undone = self._undo[savepoint:]
+        if undone and len(undone[0]) == len(self.values) and not any(undone[0].values()):
+            self.values.clear()  # Nothing stays, so a large statement is undone without a long loop.
+            self.size_bytes, self._undo_bytes, self._sorted_keys, undone = 0, 0, None, []
+        for undo in reversed(undone):
             for key, before in undo.items():
                 self._undo_bytes -= _length(before)
                 self._restore(key, before)
