@@ -169,7 +169,8 @@ class Trace:
             except BaseException as error:
                 resume = partial(steps.throw, error)
                 continue
-            if isinstance(effect, OpenView | OpenFreshView):
+            has_run = self._steps[-1][1] is Point.PLANNED  # Then a local view only serves to check its reads.
+            if isinstance(effect, OpenFreshView) or (isinstance(effect, OpenView) and not has_run):
                 self.mark(Point.VIEWED)
             resume = partial(steps.send, answer)
 
