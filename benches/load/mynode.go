@@ -91,13 +91,21 @@ func (s *session) transfer(giver, taker int64) bool {
 	for index, account := range []int64{giver, taker} {
 		rows := s.expect("SELECT 1", "SELECT balance FROM account WHERE id = ?", account)
 		balance := must(strconv.Atoi(fmt.Sprint(rows.([]any)[0].([]any)[0])))
-		s.expect("UPDATE 1", "UPDATE account SET balance = ? WHERE id = ?", balance+2*index-1, account)
+		if conflicts(s.execute("UPDATE account SET balance = ? WHERE id = ?", balance+2*index-1, account)) {
+			s.expect("ROLLBACK", "ROLLBACK")
+			return false
+		}
 	}
-	failure, failed := s.execute("COMMIT")[5].([]any)
-	if failed && failure[0] != "40001" {
+	return !conflicts(s.execute("COMMIT"))
+}
+
+// conflicts tells whether a reply is a serialization failure or a deadlock. Any other error is fatal.
+func conflicts(reply []any) bool {
+	failure, failed := reply[5].([]any)
+	if failed && failure[0] != "40001" && failure[0] != "40P01" {
 		log.Fatal(failure)
 	}
-	return !failed
+	return failed
 }
 
 func (s *session) execute(sql string, parameters ...any) []any {

@@ -9,11 +9,13 @@ from typing import Any
 
 import psycopg
 import pytest
+import sqlalchemy
 
 from tests.support.postgres_clients import in_thread, postgres_node
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "clients.md"
 ADDRESS = "postgresql://ada@localhost:9601/mynode"
+READ = "SELECT balance FROM account WHERE id = 1"
 
 
 @pytest.fixture
@@ -29,7 +31,7 @@ def examples(url: str) -> list[str]:
 
 
 def balance(connection: psycopg.Connection[Any]) -> int:
-    row = connection.execute("SELECT balance FROM account WHERE id = 1").fetchone()
+    row = connection.execute(READ).fetchone()
     assert row is not None
     return int(row[0])
 
@@ -61,13 +63,14 @@ async def test_the_examples_work(url: str) -> None:
 
 
 def meddled_with(deposit: Callable[[Any], None], other: psycopg.Connection[Any]) -> Callable[[Any], None]:
-    """The same work; the first time another transaction changes the row before it commits."""
+    """The same work; the first time another transaction changes the row after this one has taken its view."""
     calls = []
 
     def work(session: Any) -> None:
-        deposit(session)
         if not calls:
+            calls.append(session)
+            session.execute(READ if isinstance(session, psycopg.Connection) else sqlalchemy.text(READ))
             other.execute("UPDATE account SET balance = balance + 990 WHERE id = 1")
-        calls.append(session)
+        deposit(session)
 
     return work

@@ -18,7 +18,7 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import DeadlockError, FeatureNotSupportedError, SerializationFailureError
+from mynode.base.sql_errors import FeatureNotSupportedError, SerializationFailureError
 from mynode.client.nodes import MakeTransport, NodeSet
 from mynode.client.options import ClientOptions
 from mynode.client.parameters import checked
@@ -41,7 +41,6 @@ LONGEST_PAUSE_S: Final = 0.5
 time, from `FIRST_PAUSE_S` to `LONGEST_PAUSE_S`."""
 
 _WORTH_ANOTHER_RUN: Final = (
-    DeadlockError,
     *(SerializationFailureError, ConnectionFailedError),
     *(NoQuorumError, NodeBusyError, ShuttingDownError),
 )
