@@ -22,7 +22,7 @@ DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
 AT_MOST = {
     r"# type: ignore": 0,
-    r"# noqa": 13,
+    r"# noqa": 10,
     r"(?<![\w.])(?<!def )cast\(": 6,
 }
 """Ways around the checkers, and how often the sources may take them."""

@@ -29,10 +29,10 @@ _LONGEST_LENGTH: Final = 5
 class ProtoMessage(Protocol):
     """The common methods of betterproto2's messages and those of protobuf's own library (health, reflection)."""
 
-    def SerializeToString(self) -> bytes: ...  # noqa: N802
+    def SerializeToString(self) -> bytes: ...
 
     @classmethod
-    def FromString(cls: type[M], data: bytes, /) -> M: ...  # noqa: N802
+    def FromString(cls: type[M], data: bytes, /) -> M: ...
 
 
 M = TypeVar("M", bound=ProtoMessage)
@@ -46,11 +46,11 @@ class Encoded:
     def __init__(self, data: bytes) -> None:
         self.data = data
 
-    def SerializeToString(self) -> bytes:  # noqa: N802
+    def SerializeToString(self) -> bytes:
         return self.data
 
     @classmethod
-    def FromString(cls, data: bytes, /) -> Encoded:  # noqa: N802
+    def FromString(cls, data: bytes, /) -> Encoded:
         return cls(data)
 
 

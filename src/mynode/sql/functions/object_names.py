@@ -68,9 +68,9 @@ _MISSING: Final[dict[SqlType, tuple[type[SqlError], str]]] = {
 _PART: Final = r'"(?:[^"]|"")+"|[^".\s]+'
 _NAME: Final = re.compile(rf"\s*(?:({_PART})\s*\.\s*)?({_PART})\s*")
 _WITH_DATABASE: Final = re.compile(rf"\s*({_PART})\s*\.(\s*(?:{_PART})\s*\.\s*(?:{_PART})\s*)")
-_SIGNATURE: Final = re.compile(r'((?:"[^"]*+"|[^"(])++)\((.*)\)\s*', re.DOTALL)
-_ARGUMENT: Final = re.compile(r'(?:"[^"]*+"|\([^)]*+\)|[^,"(])++')
-_ARRAY_BOUNDS: Final = re.compile(r"(?:\s*+\[[0-9]*+\])++$")
+_SIGNATURE: Final = re.compile(r'((?>(?:"[^"]*+"|[^"(])+))\((.*)\)\s*', re.DOTALL)
+_ARGUMENT: Final = re.compile(r'(?>(?:"[^"]*+"|\([^)]*+\)|[^,"(])+)')
+_ARRAY_BOUNDS: Final = re.compile(r"(?>(?:\s*+\[[0-9]*+\])+)$")
 _PADDING: Final = re.compile(r" (?=[(,)])|(?<=[(,]) ")
 _LONGEST_NAME: Final = 1_000
 """In characters, with the quotes and the name of the schema."""

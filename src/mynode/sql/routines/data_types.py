@@ -123,14 +123,14 @@ class DataType:
         ids = ColumnIds()
         column = ids.column("value", source, nullable=True)
 
-        def cast(value: Expression, target: SqlType, level: CastLevel) -> Expression | None:
+        def cast_to(value: Expression, target: SqlType, level: CastLevel) -> Expression | None:
             return coerce(value, target, level, ParameterTypes({}), 0)
 
-        converted = cast(ColumnValue(column), self.declared, CastLevel.ASSIGNMENT)
+        converted = cast_to(ColumnValue(column), self.declared, CastLevel.ASSIGNMENT)
         if converted is None:
-            text = cast(ColumnValue(column), TEXT, CastLevel.EXPLICIT)
-            read = text and cast(text, self.type, CastLevel.EXPLICIT)
-            converted = read and cast(read, self.declared, CastLevel.ASSIGNMENT)
+            text = cast_to(ColumnValue(column), TEXT, CastLevel.EXPLICIT)
+            read = text and cast_to(text, self.type, CastLevel.EXPLICIT)
+            converted = read and cast_to(read, self.declared, CastLevel.ASSIGNMENT)
         if converted is None:
             raise DatatypeMismatchError(f"cannot convert a value of type {source} to {self.declared}")
         compute = Compiler((column,)).rows(None, (in_domain(converted, self.domain, ids, check_condition),))
