@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import replace
 from random import Random
 from typing import Any
@@ -12,14 +13,14 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors import commit_delay
-from mynode.actors.open_session import Timeouts
-from mynode.mvcc.view import ReadView
+from mynode.actors.open_session import OpenSession, Timeouts
 from mynode.raft.core import RaftCore
 from mynode.session import system_settings
 from mynode.session.api import CancelRequest, CloseRequest, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.session import Session
 from mynode.testing.in_process import LATENCY_S, SqlClient
 from mynode.testing.simulation import deterministic_scheduling
+from mynode.transactions.held_locks import HeldLocks
 from tests.support.crowd import COUNT, Crowd, crowd_on, watch_shortcut
 
 short = pytest.fixture(watch_shortcut, autouse=True, name="short")
@@ -46,16 +47,27 @@ def cancel(request: StatementRequest) -> CancelRequest:
 
 @pytest.fixture
 def opened(monkeypatch: pytest.MonkeyPatch) -> list[Session]:
-    """The sessions that got a view from a group."""
+    """The sessions that got a fresh view."""
     sessions: list[Session] = []
-    open_ = Session.open
+    took_view = OpenSession.took_view
 
-    def noted(self: Session, view: ReadView) -> None:
-        sessions.append(self)
-        open_(self, view)
+    def noted(self: OpenSession, now: float) -> None:
+        if self.session.is_holding and self.session not in sessions:
+            sessions.append(self.session)
+        took_view(self, now)
 
-    monkeypatch.setattr(Session, "open", noted)
+    monkeypatch.setattr(OpenSession, "took_view", noted)
     return sessions
+
+
+@pytest.fixture
+def lost_locks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No lock is in anybody's way, as if a failover had dropped them all. Validation alone keeps transactions apart."""
+
+    def acquire(*_: object, **__: object) -> Iterator[None]:
+        yield from ()
+
+    monkeypatch.setattr(HeldLocks, "acquire", acquire)
 
 
 async def test_transactions_share_a_fresh_view_and_an_entry(short: list[str], autojump_clock: MockClock) -> None:
@@ -68,7 +80,7 @@ async def test_transactions_share_a_fresh_view_and_an_entry(short: list[str], au
         first, second = await crowd.replies(2)
         assert first.version == second.version
         assert first.transaction is second.transaction is TransactionStatus.IDLE
-        assert Counter(short) == {"BEGIN": 2, read: 2, inserts[0].sql: 2, "COMMIT": 2}
+        assert Counter(short) - Counter([THREE]) == {"BEGIN": 2, read: 2, inserts[0].sql: 2, "COMMIT": 2}
         assert await crowd.other.execute(COUNT) == [(3,)]
 
 
@@ -89,7 +101,8 @@ CHILD = f"{THREE}; CREATE TABLE u (t INTEGER REFERENCES t)"
         (f"{CHILD[:-1]} INITIALLY DEFERRED)", ONE, "INSERT INTO u VALUES (9)", "23503"),
     ],
 )
-async def test_a_commit_comes_after_the_earlier_ones_of_its_group(
+@pytest.mark.usefixtures("lost_locks")
+async def test_a_commit_comes_after_the_earlier_ones_of_its_batch(
     schema: str, first: str, second: str, answer: object, autojump_clock: MockClock
 ) -> None:
     async with crowd_on(1) as crowd:
@@ -108,6 +121,7 @@ async def test_a_commit_comes_after_the_earlier_ones_of_its_group(
         (ONE, "CREATE INDEX ON t (n)"),
     ],
 )
+@pytest.mark.usefixtures("lost_locks")
 async def test_a_conflict_fails_only_its_own_transaction(
     script: str, change: str, is_known: bool, autojump_clock: MockClock
 ) -> None:
@@ -120,6 +134,7 @@ async def test_a_conflict_fails_only_its_own_transaction(
         assert await crowd.script(1, IDS) == [[(1,)]]
 
 
+@pytest.mark.usefixtures("lost_locks")
 async def test_a_commit_succeeds_if_the_one_in_its_way_fails(autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
         commits = await prepared(crowd, f"{ONE}; {TWO}", TWO)
@@ -127,6 +142,7 @@ async def test_a_commit_succeeds_if_the_one_in_its_way_fails(autojump_clock: Moc
         assert await crowd.run(commits) == ["40001", []]
 
 
+@pytest.mark.usefixtures("lost_locks")
 async def test_a_transaction_below_the_watermark_cannot_miss_a_deletion(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
@@ -138,6 +154,7 @@ async def test_a_transaction_below_the_watermark_cannot_miss_a_deletion(
         assert await crowd.run(commits) == ["40001"]
 
 
+@pytest.mark.usefixtures("lost_locks")
 async def test_only_a_successful_commit_keeps_settings(autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         script = f"SET application_name = 'kept'; SET LOCAL application_name = 'local'; {ONE}"
@@ -145,18 +162,18 @@ async def test_only_a_successful_commit_keeps_settings(autojump_clock: MockClock
         assert await crowd.both("SHOW application_name") == [[("kept",)], [("",)]]
 
 
-async def test_a_cancelled_commit_has_an_unknown_outcome_once_it_is_proposed(autojump_clock: MockClock) -> None:
+async def test_a_cancel_does_not_stop_a_commit_that_is_proposed(autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
         early, late, undecided = commits = await prepared(crowd, ONE, TWO, f"{COUNT}; {THREE}")
         crowd.connection.submit([*commits, cancel(early)])
         await trio.sleep(LATENCY_S)
         crowd.connection.submit([cancel(late), cancel(undecided)])
-        assert await crowd.answers(3) == ["57014", "40003", "57014"]
+        assert await crowd.answers(3) == ["57014", [], "57014"]
         await trio.sleep(10 * LATENCY_S)
         assert await crowd.both(IDS) == [[(2,)]] * 2
 
 
-async def test_cancelling_a_pipeline_also_cancels_its_statement_in_a_group(autojump_clock: MockClock) -> None:
+async def test_cancelling_a_pipeline_also_cancels_its_statement_in_a_batch(autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         await crowd.script(0, "BEGIN")
         pipeline = [crowd.request(0, ONE), replace(crowd.request(0, TWO), runs_ahead=True)]
@@ -164,7 +181,8 @@ async def test_cancelling_a_pipeline_also_cancels_its_statement_in_a_group(autoj
         assert await crowd.answers(2) == ["57014", "25P02"]
 
 
-@pytest.mark.parametrize(("how", "answers"), [("drain", [[], "40001"]), ("stop", ["40003", "57P01"])])
+@pytest.mark.parametrize(("how", "answers"), [("drain", [[], "40001"]), ("stop", ["40003", "40003"])])
+@pytest.mark.usefixtures("lost_locks")
 async def test_a_node_that_ends_answers_all_commits(how: str, answers: object, autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
         crowd.connection.submit(await prepared(crowd, ONE, ONE))
@@ -173,7 +191,7 @@ async def test_a_node_that_ends_answers_all_commits(how: str, answers: object, a
         assert await crowd.answers(2) == answers
 
 
-async def test_a_retry_on_another_node_agrees_with_the_group(autojump_clock: MockClock) -> None:
+async def test_a_retry_on_another_node_agrees_with_the_batch(autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
 
         async def retried(commit: StatementRequest) -> str | None:
@@ -202,7 +220,7 @@ async def test_commits_that_reach_their_node_in_a_snapshot_do_not_conflict_with_
 
 
 @pytest.mark.parametrize("forged", [{"sequence": 2**64 - 1}, {"sequence": 1}, {"floor": 2**64 - 1}])
-async def test_a_forged_commit_does_not_harm_its_group(forged: dict[str, Any], autojump_clock: MockClock) -> None:
+async def test_a_forged_commit_does_not_harm_its_batch(forged: dict[str, Any], autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         bad, good = await prepared(crowd, ONE, TWO)
         answers = await crowd.run([replace(bad, **forged), good])
@@ -259,7 +277,7 @@ def test_random_transactions_that_share_entries_have_a_serial_order(seed: int, m
         async def run(sql: str, *parameters: int) -> StatementReply:
             connection.submit([crowd.request(session, sql, *parameters)])
             (reply,) = await connection.replies()
-            assert reply.error is None or (sql, reply.error.sqlstate) == ("COMMIT", "40001")
+            assert reply.error is None or (sql[:6], reply.error.sqlstate) in (("INSERT", "40001"), ("COMMIT", "40001"))
             return reply
 
         for number in range(10 * session, 10 * session + 10):
@@ -267,7 +285,10 @@ def test_random_transactions_that_share_entries_have_a_serial_order(seed: int, m
             await run("BEGIN")
             where = f"= {low}" if width == 1 else f"BETWEEN {low} AND {low + width - 1}"
             rows = {row[0]: row[1] for row in (await run(f"SELECT id, n FROM t WHERE id {where}")).rows}
-            await run("INSERT INTO t VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET n = excluded.n", target, number)
+            upsert = "INSERT INTO t VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET n = excluded.n"
+            if (await run(upsert, target, number)).error is not None:
+                await run("ROLLBACK")
+                continue
             await trio.sleep(random.randrange(3) * LATENCY_S)
             if (reply := await run("COMMIT")).error is None:
                 seen: dict[int, object] = {key: rows.get(key) for key in range(low, low + width)}

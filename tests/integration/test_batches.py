@@ -1,4 +1,4 @@
-"""Groups and the shortcut really happen, and clients cannot tell them from the usual way. In virtual time."""
+"""Batches and the shortcut really happen, and clients cannot tell them from the usual way. In virtual time."""
 
 from __future__ import annotations
 
@@ -27,18 +27,19 @@ async def test_writes_share_an_entry_and_reads_share_a_fresh_view(short: list[st
         crowd.connection.submit(requests := crowd.inserts(1, 2, 3))
         assert len({reply.version for reply in await crowd.replies(3)}) == 1
         assert await crowd.run([replace(request, is_retry=True) for request in requests]) == [[]] * 3
+        assert short == [INSERT] * 3
         await crowd.other.execute(INSERT, 4)
         assert await crowd.both(COUNT) == [[(4,)]] * 2
-        assert short == [INSERT] * 3 + [COUNT] * 2
+        assert short.count(COUNT) == 2
 
 
-async def test_a_statement_that_fails_leaves_nothing_in_its_group(short: list[str], autojump_clock: MockClock) -> None:
+async def test_a_statement_that_fails_leaves_nothing_in_its_batch(short: list[str], autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         sql = "INSERT INTO t VALUES (?), (?)"
         requests = [crowd.request(session, sql, *keys) for session, keys in enumerate([(1, 2), (3, 1), (4, 5)])]
         assert await crowd.run(requests) == [[], "23505", []]
+        assert short == [sql] * 2
         assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(1,), (2,), (4,), (5,)]
-        assert short == [sql]
 
 
 @pytest.mark.parametrize(
@@ -56,7 +57,7 @@ async def test_a_statement_that_fails_leaves_nothing_in_its_group(short: list[st
         ("SELECT nextval('s')", "UPDATE t SET n = lastval() RETURNING n"),
     ],
 )
-async def test_sessions_of_a_group_keep_their_own_settings(setting: str, sql: str, autojump_clock: MockClock) -> None:
+async def test_sessions_of_a_batch_keep_their_own_settings(setting: str, sql: str, autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         await crowd.script(1, f"INSERT INTO t VALUES (1); {setting}")
         alone = await crowd.script(0, sql) + await crowd.script(1, sql)
@@ -65,7 +66,7 @@ async def test_sessions_of_a_group_keep_their_own_settings(setting: str, sql: st
             assert await crowd.run([crowd.request(session, sql) for session in order]) == alone
 
 
-async def test_a_group_that_loses_a_conflict_does_not_change_currval(autojump_clock: MockClock) -> None:
+async def test_a_batch_that_loses_a_conflict_does_not_change_currval(autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
         await crowd.run(crowd.inserts(0, 1))
         before = await crowd.both("SELECT nextval('s')")
@@ -74,17 +75,17 @@ async def test_a_group_that_loses_a_conflict_does_not_change_currval(autojump_cl
         assert await crowd.run([crowd.request(session, sql, session) for session in (0, 1)]) == before
 
 
-async def test_a_write_that_is_cancelled_after_its_proposal_has_an_unknown_outcome(autojump_clock: MockClock) -> None:
+async def test_a_cancel_does_not_stop_a_write_that_is_proposed(autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
         early, late, _ = requests = crowd.inserts(1, 2, 3)
         crowd.connection.submit([*requests, CancelRequest(early.session_id, early.sequence)])
         await trio.sleep(LATENCY_S)
         crowd.connection.submit([CancelRequest(late.session_id, late.sequence)])
-        assert await crowd.answers(3) == ["57014", "40003", []]
+        assert await crowd.answers(3) == ["57014", [], []]
         assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(2,), (3,)]
 
 
-async def test_a_group_that_reaches_its_node_in_a_snapshot_is_not_reported_as_refused(
+async def test_a_batch_that_reaches_its_node_in_a_snapshot_is_not_reported_as_refused(
     monkeypatch: pytest.MonkeyPatch,
     autojump_clock: MockClock,
 ) -> None:
@@ -100,7 +101,7 @@ async def test_a_group_that_reaches_its_node_in_a_snapshot_is_not_reported_as_re
 
 
 @pytest.mark.parametrize("forged", [{"sequence": 0}, {"sequence": 2**64 - 1}, {"sequence": 1}, {"floor": 2**64 - 1}])
-async def test_a_forged_request_does_not_harm_its_group(forged: dict[str, Any], autojump_clock: MockClock) -> None:
+async def test_a_forged_request_does_not_harm_its_batch(forged: dict[str, Any], autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         bad, good = crowd.inserts(1, 2)
         answers = await crowd.run([replace(bad, timeout_ms=100, **forged), good])
@@ -116,7 +117,7 @@ async def test_a_request_that_arrives_on_two_connections_is_applied_once(autojum
         assert await crowd.other.execute(COUNT) == [(1,)]
 
 
-async def test_long_statements_leave_their_group(short: list[str], autojump_clock: MockClock) -> None:
+async def test_long_statements_leave_their_batch(short: list[str], autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         sql = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < {}) SELECT max(n) FROM r"
         for steps in (3, 3_000):
@@ -124,7 +125,7 @@ async def test_long_statements_leave_their_group(short: list[str], autojump_cloc
             assert len(short) == 2
 
 
-async def test_a_group_stores_no_result_that_is_too_large(autojump_clock: MockClock) -> None:
+async def test_a_batch_stores_no_result_that_is_too_large(autojump_clock: MockClock) -> None:
     async with crowd_on(1) as crowd:
         await crowd.run(crowd.inserts(0, 1))
         sql = f"UPDATE t SET n = 1 RETURNING repeat('x', id * {MAX_STORED_RESULT_BYTES})"
@@ -155,12 +156,14 @@ async def test_impatient_clients_leave_a_bounded_number_of_proposals(
     monkeypatch.setattr(StateAccess, "propose", counted)
     async with crowd_on(3) as crowd:
         crowd.isolate()
-        for _ in range(6):
-            assert await crowd.run([replace(each, timeout_ms=5) for each in crowd.inserts(0, 1)]) in (
-                ["40003"] * 2,
-                ["57014"] * 2,
-            )
+        answers = []
+        for key in range(0, 12, 2):
+            answers += await crowd.run([replace(each, timeout_ms=5) for each in crowd.inserts(key, key + 1)])
+        assert set(answers) <= {"40003", "57014", "57P03"}
         assert not waiting
+        crowd.cluster.network.heal()
+        await trio.sleep(5)
+        assert all(answers[key] == "40003" for (key,) in await crowd.other.execute("SELECT id FROM t"))
 
 
 async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[str], autojump_clock: MockClock) -> None:
@@ -206,7 +209,7 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
     assert await answers() == with_shortcut
 
 
-def test_only_repeated_failures_keep_a_statement_out_of_groups() -> None:
+def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:
     counts = StatementCounts(COUNT, "select", calls=1_000, detours=0)
     counts.has_failed()
     assert not counts.detours

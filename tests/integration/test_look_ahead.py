@@ -61,6 +61,8 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         inbox=raft_inbox,
         log_store=log_inbox,
         state_machine=state_inbox,
+        locks=Inbox(RAFT_INBOX),
+        front=Inbox(RAFT_INBOX),
         links=PeerLinks(1, raft=raft_inbox, transport=None, random=Random(1), addresses={}, displaced=trio.Event()),
         newest=newest,
         checkpointer=Inbox(PAGES_INBOX),

@@ -7,7 +7,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors.connection import REFUSALS
-from mynode.actors.protocol import FRONT_INBOX, ApplyEntries, StateMessage
+from mynode.actors.protocol import FRONT_REQUESTS, ApplyEntries, StateMessage
 from mynode.actors.turns import Seat, Turns
 from mynode.base.errors import QueryCanceledError
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
@@ -30,7 +30,7 @@ async def test_a_connection_that_closes_while_the_front_is_flooded_ends_its_sess
             await client.execute("SELECT 1")
         assert node.front.session_count == 20
         flood = SqlClient(node)
-        for _ in range(FRONT_INBOX):
+        for _ in range(FRONT_REQUESTS):
             flood.connection.submit([CancelRequest(flood.session_id, 1)])
         for client in clients:
             client.connection.close()

@@ -122,7 +122,7 @@ async def test_the_schema_is_reflected(url: str) -> None:
             assert {key.target_fullname for key in book.foreign_keys} == {"author.id"}
             assert [index.name for index in book.indexes] == ["by_title"]
             (check,) = sa.inspect(engine).get_check_constraints("book")
-            assert (check["name"], check["sqltext"]) == ("price_check", "price >= 0")
+            assert (check["name"], check["sqltext"]) == ("price_check", "price >= 0::double precision")
 
     await in_thread(work)
 

@@ -76,13 +76,14 @@ async def test_a_commit_shows_on_every_node_and_a_rollback_on_none(autojump_cloc
 async def test_of_two_that_change_what_both_read_one_fails(autojump_clock: MockClock) -> None:
     async with bank(3) as cluster:
         first, second = SqlClient(cluster.nodes[1]), SqlClient(cluster.nodes[2])
-        for client in (first, second):
+        for account, client in enumerate((first, second)):
             await client.execute("BEGIN")
-            await client.execute("UPDATE account SET balance = balance + 1 WHERE id = 0")
+            await client.execute("SELECT sum(balance) FROM account")
+            await client.execute("UPDATE account SET balance = balance + 1 WHERE id = ?", account)
         await first.execute("COMMIT")
         with pytest.raises(SerializationFailureError):
             await second.execute("COMMIT")
-        assert await balance_of(cluster, 0) == BALANCE + 1
+        assert [await balance_of(cluster, account) for account in (0, 1)] == [BALANCE + 1, BALANCE]
 
 
 async def test_a_lost_client_leaves_nothing(autojump_clock: MockClock) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 import trio
+from trio.testing import wait_all_tasks_blocked
 
 from mynode.actors.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.base.pausing import counted_turns
@@ -70,7 +71,9 @@ class Crowd:
 
     async def run(self, requests: Sequence[StatementRequest]) -> list[list[Row] | str]:
         self.connection.submit(requests)
-        return await self.answers(len(requests))
+        answers = await self.answers(len(requests))
+        await wait_all_tasks_blocked()  # A session that ran alone returns to the front after its reply.
+        return answers
 
     async def open(self, sessions: int) -> None:
         """The first statement of a session takes longer to arrive, so it could miss its group."""

@@ -3,31 +3,33 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import inf
 
 import pytest
 
-from mynode.actors.alarms import Alarms
-from mynode.actors.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, CommitDelay
+from mynode.actors.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay
 
 DURATION_MS = 2_000
 
 
 def groups_of(transaction_ms: Sequence[int]) -> list[list[int]]:
     """The groups, if each session sends its next COMMIT this long after its last one was released."""
-    alarms, groups, now = Alarms(), [], 0
+    delay, groups, waiting = CommitDelay(), [], []
     due = list(range(len(transaction_ms)))
 
-    def release(group: list[int]) -> None:
-        groups.append(group)
-        for session in group:
-            due[session] = now + transaction_ms[session]
+    def release_if_due(now):
+        if waiting and not delay.holds_back(now / 1000):
+            delay.release(now / 1000)
+            groups.append(waiting.copy())
+            while waiting:
+                session = waiting.pop()
+                due[session] = now + transaction_ms[session]
 
-    delay = CommitDelay(alarms, release)
     for now in range(DURATION_MS):
         for session in [session for session, time in enumerate(due) if time == now]:
-            delay.add([session], [session], now / 1000)
-        alarms.ring_until(now / 1000)
+            waiting.append(session)
+            delay.add(session, now / 1000)
+            release_if_due(now)
+        release_if_due(now)
     return groups
 
 
@@ -48,13 +50,24 @@ def test_slow_sessions_do_not_set_the_pace_of_fast_ones(slow: int, slow_ms: int)
     assert sum(0 in group for group in groups) > 0.8 * DURATION_MS / 2
 
 
-@pytest.mark.parametrize("is_closed", [False, True])
-def test_a_commit_that_waits_in_vain_is_released_unless_the_node_stops(is_closed: bool) -> None:
-    alarms, released = Alarms(), list[int]()
-    delay = CommitDelay[int](alarms, released.extend)
+def waiting_for_the_others() -> CommitDelay:
+    """All sessions have committed at 0, and the first one commits again."""
+    delay = CommitDelay()
     for session in range(FEWEST_SESSIONS):
-        delay.add([session], [session], 0)
-    if is_closed:
-        delay.close()
-    alarms.ring_until(inf)
-    assert released == list(range(FEWEST_SESSIONS - is_closed))
+        delay.add(session, 0)
+    delay.release(0)
+    delay.add(0, MOST_DELAY_S)
+    assert delay.holds_back(MOST_DELAY_S)
+    return delay
+
+
+def test_a_commit_that_waits_in_vain_is_released() -> None:
+    delay = waiting_for_the_others()
+    assert delay.deadline == 2 * MOST_DELAY_S
+    assert not delay.holds_back(delay.deadline)
+
+
+def test_a_commit_does_not_wait_for_sessions_that_wait_for_locks() -> None:
+    delay = waiting_for_the_others()
+    delay.excuse(range(1, FEWEST_SESSIONS))
+    assert not delay.holds_back(MOST_DELAY_S)

@@ -18,8 +18,10 @@ from mynode.relation.index_build import IndexTooBigError
 from mynode.session.api import ColumnInfo
 
 WORDS = {"position": 3, "hint": "a hint", "detail": "a detail"}
+DAMAGE = {"file": "tree.pages", "offset": 5, "hint": "a hint"}
 EXTRA: dict[str, dict[str, object]] = {
-    "CorruptionError": {"file": "tree.pages", "offset": 5, "hint": "a hint"},
+    "CorruptionError": DAMAGE,
+    "OtherVersionError": DAMAGE,
     "RemoteError": {"sqlstate": "99999", **WORDS},
 }
 """The arguments of the classes that take others than `MyNodeError`."""

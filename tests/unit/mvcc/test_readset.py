@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS
-from mynode.mvcc.keyspace import is_within
 from mynode.mvcc.readset import ReadSet
 from tests.support.read_sets import covers
 
@@ -88,19 +87,3 @@ def test_the_bytes_of_extended_ranges_are_bounded() -> None:
         reads.add_range(prefix, prefix + b"\0")
         reads.add_range(prefix + b"\0", prefix + b"\0" * 4_096)
     assert sum(len(low) + len(high or b"") for low, high in reads.ranges) <= MAX_READ_SET_BYTES
-
-
-def test_areas_are_tables_and_for_ranges_beyond_one_whole_keyspaces() -> None:
-    reads = ReadSet()
-    reads.add_key(b"\2\0\0\0\1key")
-    reads.add_present(b"\2\0\0\0\2key")
-    reads.add_range(b"\3\0\0\0\3", b"\3\0\0\0\3\xff")
-    areas = reads.areas()
-    assert areas == {b"\2\0\0\0\1", b"\3\0\0\0\3"}
-    assert is_within(b"\2\0\0\0\1other", areas)
-    assert not is_within(b"\2\0\0\0\2key", areas)
-    reads.add_range(b"\1", b"\2")
-    assert reads.areas() - areas == {b"\1"}
-    assert is_within(b"\1t", reads.areas())
-    reads.add_range(b"\xf0\1", None)
-    assert reads.areas() - areas == {bytes((first,)) for first in (1, *range(0xF0, 0x100))}

@@ -2,40 +2,53 @@ from __future__ import annotations
 
 import msgpack
 import pytest
-from mynode.session.claims_api import ClaimRequest, ClaimResponse, ClaimVerdict, ClaimWait
-from mynode.session.lane_api import LaneRefusal, LaneRequest, LaneResponse, LaneSettled
 
-from mynode.actors.ports import (
-    ClockReading,
-    PeerMessage,
-    PrecedenceRequest,
-    PrecedenceResponse,
-    TraceRequest,
-    TraceResponse,
-)
+from mynode.actors.ports import ClockReading, PeerMessage, TraceRequest, TraceResponse
 from mynode.base.errors import ProtocolViolationError
-from mynode.machine.outcomes import Committed, Refused
+from mynode.mvcc.locks import FOR_UPDATE
 from mynode.raft.messages import TimeoutNow
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
-from mynode.rpc.session_codec import encode_request, pack_batches
-from mynode.session.api import CloseRequest, StatementRequest
+from mynode.rpc.session_codec import pack_batches
+from mynode.session.batch_messages import (
+    BatchAnswers,
+    BatchedCommit,
+    BatchedStatement,
+    BatchRequests,
+    Blocked,
+    Lost,
+    Returned,
+    Settled,
+)
 from mynode.session.tracing import Point
+from mynode.transactions.lock_messages import (
+    Acquire,
+    Busy,
+    Deadlocked,
+    Granted,
+    Hold,
+    Holder,
+    LockAnswers,
+    LockRequests,
+    Queued,
+    Release,
+    TurnedAway,
+)
 
 SESSION = b"s" * 16
-STATEMENT = StatementRequest(SESSION, 3, "UPDATE t SET a = ?", (1, None, "x", b"y", 2.5, True), 30_000, False, 7)
+HOLDER = Holder(7, SESSION, 3)
+LOCKS = {b"\2\0\0\0\1x": FOR_UPDATE}
+STATEMENT = BatchedStatement(SESSION, 3, 7, "UPDATE t SET a = ?", b"\x91\x01", (), (), b"context")
 MESSAGES: list[PeerMessage] = [
-    LaneRequest(1, STATEMENT),
-    LaneResponse(2, LaneSettled(Committed(9, b"result", replayed=True), had_company=False)),
-    LaneResponse(3, LaneSettled(Refused("40003", "forgotten"), had_company=True)),
-    *(LaneResponse(4, refusal) for refusal in LaneRefusal),
+    BatchRequests(2, 5, [(1, STATEMENT), (2, BatchedCommit(SESSION, b"command"))]),
+    BatchAnswers(5, [(1, Settled(9, b"result", {4: 10})), (2, Lost())]),
+    BatchAnswers(5, [(3, Blocked(LOCKS, is_unsure=True)), (4, Returned(is_unsure=False, is_unfit=True))]),
+    LockRequests(2, 5, 0, [Hold(HOLDER, LOCKS), Acquire(HOLDER, 1, LOCKS), Release(7, LOCKS), Release(7, None)]),
+    LockAnswers(5, 0, 1, [Queued(1), Granted(1, 90), Busy(2, list(LOCKS)), Deadlocked(3, [7, 8])]),
+    LockAnswers(5, None, 0, []),
+    TurnedAway(b"\xff" * 12, LOCKS),
     ClockReading(1_700_000_000_000),
     TraceRequest((b"\xff" * 12,)),
     TraceResponse(((b"\xff" * 12, Point.SYNCED, 1_700_000_000_000_000),)),
-    PrecedenceRequest(b"proposal", frozenset({b"\2\0\0\0\1", b"\1"})),
-    PrecedenceRequest(b"proposal", frozenset()),
-    PrecedenceResponse(b"proposal", 90),
-    ClaimRequest(b"claimant", (b"\2\0\0\0\1x",), is_shared=True, wait=ClaimWait.SKIP),
-    ClaimResponse(b"claimant", ClaimVerdict.GRANTED, (b"\2\0\0\0\1x",), 90),
 ]
 
 
@@ -49,34 +62,35 @@ def test_a_message_comes_out_as_it_went_in(message: PeerMessage) -> None:
     assert decode([message]) == [message]
 
 
-def test_messages_of_raft_and_of_the_lane_share_a_frame() -> None:
+@pytest.mark.parametrize(
+    ("asked", "refusal"),
+    [
+        ((64, 5, b"statement"), (67, 5, "UNFIT")),
+        ((69, b"proposal", (b"area",)), (70, b"proposal", 0)),
+        ((71, b"claimant", (b"key",), False, 0), (72, b"claimant", 3, (), 0)),
+    ],
+)
+def test_requests_of_format_2_are_refused(asked: tuple[object, ...], refusal: tuple[object, ...]) -> None:
+    assert encode_peer_messages(decode_peer_messages(msgpack.packb([asked]))) == [msgpack.packb(refusal)]
+
+
+def test_messages_of_raft_and_of_the_batcher_share_a_frame() -> None:
     assert decode([MESSAGES[0], TimeoutNow(4), MESSAGES[1]]) == [TimeoutNow(4), *MESSAGES[:2]]
-
-
-REQUEST = encode_request(STATEMENT)
 
 
 @pytest.mark.parametrize(
     "item",
     [
-        (64, 1),
-        (64, -1, REQUEST),
-        (64, True, REQUEST),
-        (64, 1, "text"),
-        (64, 1, REQUEST[:-1]),
-        (64, 1, REQUEST + REQUEST),
-        (64, 1, encode_request(CloseRequest(SESSION))),
-        (65, 1, -1, b"", False, False),
-        (65, 1, 1, b"", False),
-        (66, 1, "40001", b"", False),
-        (67, 1, "PERHAPS"),
-        (67, 2**63, "UNFIT"),
         (68, -1),
         (68, True),
-        (69, 1),
-        (69, b"proposal", [1]),
-        (70, b"proposal", -1),
-        (71, 1),
+        (73, [1]),
+        (74, [(b"proposal", -1, 0)]),
+        (79, 1),
+        (79, b""),
+        (79, b"\xc1"),
+        (79, msgpack.packb((85, 1))),
+        (79, msgpack.packb((80, 1, 1, 1, [(9,)]))),
+        (99, 1),
     ],
 )
 def test_what_is_malformed_is_a_protocol_violation(item: tuple[object, ...]) -> None:
