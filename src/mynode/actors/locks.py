@@ -139,8 +139,9 @@ class LocksActor:
                     for message in await self._inbox.drain():
                         self._handle(message)
                     self._flush()
-                    for revocation in self._manager.revocations() if self._manager else ():
-                        nursery.start_soon(self._revoke, self._manager, revocation)
+                    if (manager := self._manager) is not None:
+                        for revocation in manager.revocations():
+                            nursery.start_soon(self._revoke, manager, revocation)
         finally:
             self._alarms.clear(self._post_tick)
             self._alarms.clear(self._post_wake_up)
