@@ -27,6 +27,9 @@ from mynode.transactions.lock_messages import TurnedAway
 
 MOST_WAITING: Final = 2 * MAX_SESSIONS
 """Further jobs are returned to their sessions."""
+MOST_PROPOSED: Final = 2
+"""While the disks write one batch, the next one can reach them. More would only make batches smaller."""
+_MOST_IN_TURN: Final = 256
 
 
 @dataclass(slots=True)
@@ -48,7 +51,10 @@ class _Task:
 
 
 class BatcherActor:
-    """While one batch is on its way through the log, the next one gathers.
+    """While batches are on their way through the log, the next one gathers.
+
+    A batch that reads what an earlier, unapplied one writes would lose. It is dropped, and for a while each batch waits
+    for the outcome of the last. That while doubles each time.
 
     Invariant: a job is said not to be executed only if it was received once, and no entry with it can be applied.
     """
@@ -78,31 +84,37 @@ class BatcherActor:
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
         self._delay = CommitDelay()
+        self._proposed: list[Batch] = []
+        self._in_turn = self._penalty = 0
+        """How many more batches wait for the one before, and how many will after the next dropped one."""
         self._last_jobs: dict[NodeId, tuple[int, int]] = {}
         """The epoch and the number of the last job from each node."""
         self._answers: dict[tuple[NodeId, int], list[tuple[int, BatchAnswer]]] = {}
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
-        messages: list[BatcherMessage] = []
         try:
-            while True:
-                now = trio.current_time()
-                for message in messages:
-                    self._take(message, now)
-                if self._statements or (self._commits and not self._delay.holds_back(now)):
-                    self._delay.release(now)
-                    await self._run_batch()
-                    self._send_answers()
-                    messages = self._inbox.clear()
-                else:
-                    self._send_answers()
-                    if self._commits:
-                        self._alarms.set(self._wake_up, self._delay.deadline)
+            async with trio.open_nursery() as nursery:
+                while True:
                     messages = await self._inbox.drain()
                     self._alarms.clear(self._wake_up)
+                    now = trio.current_time()
+                    for message in messages:
+                        self._take(message, now)
+                    if len(self._proposed) < (1 if self._in_turn else MOST_PROPOSED):
+                        await self._go_on(nursery, now)
+                    self._send_answers()
         finally:
             self._alarms.clear(self._wake_up)
+
+    async def _go_on(self, nursery: trio.Nursery, now: float) -> None:
+        if self._statements or (self._commits and not self._delay.holds_back(now)):
+            self._delay.release(now)
+            await self._run_batch(nursery)
+            if self._statements or self._commits:
+                self._wake_up()
+        elif self._commits:
+            self._alarms.set(self._wake_up, self._delay.deadline)
 
     def _wake_up(self) -> None:
         self._inbox.post(WakeUp())
@@ -135,26 +147,38 @@ class BatcherActor:
         change = self._leader.value
         return change is not None and change.leader == self._node_id and change.term == task.term
 
-    async def _run_batch(self) -> None:
-        batch = self._batches.begin(self._access.newest_view)
+    async def _run_batch(self, nursery: trio.Nursery) -> None:
+        batch, earlier = self._batches.begin(self._access.newest_view), list(self._proposed)
         # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
-        if not batch.has_writes:  # Alone, they need no entry.
+        if any(map(batch.depends_on, earlier)):
+            self._in_turn = self._penalty = min(2 * self._penalty + 2, _MOST_IN_TURN)
+            for task, _ in reversed(members):
+                self._put_back(task)
+        elif not batch.has_writes:  # Alone, they need no entry.
             for task, _ in members:
                 self._answer(task, Returned(task.is_unsure, is_unfit=True))
-            return
-        self._send_answers()
+        else:
+            self._in_turn, self._penalty = max(0, self._in_turn - 1), self._penalty // (2 if earlier else 1)
+            self._proposed.append(batch)
+            nursery.start_soon(self._propose, batch, members)
+
+    async def _propose(self, batch: Batch, members: list[tuple[_Task, Member]]) -> None:
         try:
             outcome = await self._access.propose(batch.command(), Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
         except MyNodeError as error:
             for task, _ in members:
                 self._answer(task, Returned(task.is_unsure or isinstance(error, OutcomeUnknownError)))
-            return
-        for task, member in reversed(members) if not isinstance(outcome, Committed) else members:
-            if isinstance(outcome, Committed):
-                self._answer(task, Settled(outcome.version, member.request.result, member.numbers))
-            else:
-                self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
+        else:
+            for task, member in members if isinstance(outcome, Committed) else reversed(members):
+                if isinstance(outcome, Committed):
+                    self._answer(task, Settled(outcome.version, member.request.result, member.numbers))
+                else:
+                    self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
+        self._proposed.remove(batch)
+        self._send_answers()
+        if self._statements or self._commits:
+            self._wake_up()
 
     async def _fill(self, batch: Batch, waiting: deque[_Task]) -> list[tuple[_Task, Member]]:
         """Run waiting jobs until the batch is full."""
@@ -189,7 +213,10 @@ class BatcherActor:
         elif task.tries >= BATCH_TRIES:
             self._answer(task, Returned(task.is_unsure))
         else:
-            (self._commits if isinstance(task.job, BatchedCommit) else self._statements).appendleft(task)
+            self._put_back(task)
+
+    def _put_back(self, task: _Task) -> None:
+        (self._commits if isinstance(task.job, BatchedCommit) else self._statements).appendleft(task)
 
     def _answer(self, task: _Task, answer: BatchAnswer) -> None:
         self._answers.setdefault(task.sender, []).append((task.number, answer))

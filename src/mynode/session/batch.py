@@ -4,9 +4,9 @@
     UPDATE c SET n = n + 1    from node 1     reads 5, writes 6                          ├─►  one entry on view 50
     UPDATE c SET n = n + 1    from node 3     reads 6, writes 7                          ┘
 
-Batches run on the leader, one after another, so they never conflict with each other. With locks alone, a row that all
-clients want could change only once for each round of Raft. A batch on each node would take turns at that row, and share
-a round among the clients of one node only.
+Batches run on the leader, which keeps them from conflicting with each other. With locks alone, a row that all clients
+want could change only once for each round of Raft. A batch on each node would take turns at that row, and share a round
+among the clients of one node only.
 
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
 has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
@@ -146,6 +146,10 @@ class Batch:
         transaction = self._transaction
         requests = tuple(self._members[session].request for session in sorted(self._members))
         return BatchCommand(transaction.version, transaction.reads, transaction.writes.in_order(), requests)
+
+    def depends_on(self, earlier: Batch) -> bool:
+        """Whether it has read what the earlier batch writes."""
+        return overwrites(earlier._transaction.writes, self._transaction.reads)
 
     def blocking(self, member: Member, taken: Locks) -> Locks:
         """Those of the taken locks that this member needs."""
