@@ -11,7 +11,8 @@ ROW_MODES = ["KEY SHARE", "SHARE", "NO KEY UPDATE", "UPDATE"]
 
 
 @pytest.mark.parametrize(
-    ("level", "answer"), [("read committed", [12]), ("repeatable read", "40001"), ("serializable", "40001")]
+    ("level", "answer"),
+    [("read committed", ([12], [])), ("repeatable read", ("40001", [])), ("serializable", ([11], "40001"))],
 )
 async def test_a_writer_waits_and_then_follows_its_level(nursery, autojump_clock, level, answer):
     async with users(nursery, *TABLE, level=level) as (_, (a, b, c)):
@@ -20,7 +21,7 @@ async def test_a_writer_waits_and_then_follows_its_level(nursery, autojump_clock
         waiting = await b.waits("UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n")
         assert await c("SELECT n FROM t WHERE id = 1") == [10]
         await a("COMMIT")
-        assert await waiting.result() == answer
+        assert (await waiting.result(), await b("COMMIT")) == answer
 
 
 @pytest.mark.parametrize(
@@ -166,3 +167,26 @@ async def test_workers_take_different_jobs_by_index(nursery, autojump_clock):
         assert [await user("BEGIN", take) for user in everybody] == [[1, 2], [3, 4], [5, 6]]
         assert [await user("COMMIT") for user in everybody] == [[], [], []]
         assert "Seq Scan" not in "".join(await everybody[0](f"EXPLAIN {take}"))
+
+
+@pytest.mark.parametrize(
+    ("first", "answers"), [("SELECT 1", ("40001", [])), ("SELECT n FROM t WHERE id = 1", ([], "40001"))]
+)
+async def test_serializable_writers_need_to_know_only_40001(nursery, autojump_clock, first, answers):
+    async with users(nursery, *TABLE, level="serializable") as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
+        await b("BEGIN", first, "UPDATE t SET n = n + 2 WHERE id = 2")
+        waiting = await a.waits("UPDATE t SET n = n + 1 WHERE id = 2", "COMMIT")
+        assert (await b("UPDATE t SET n = n + 2 WHERE id = 1"), await b("COMMIT")) == answers
+        assert await waiting.result() == []
+        assert await b("SELECT n FROM t ORDER BY id") == [11, 21, 30]
+
+
+async def test_without_levels_plain_writers_meet_only_at_commit(nursery, autojump_clock):
+    async with users(nursery, *TABLE, "ALTER SYSTEM SET isolation_levels = off") as (_, (a, b, c)):
+        for user in (b, c):
+            assert await user("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1") == []
+        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE")
+        waiting = await b.waits("COMMIT")
+        await a("COMMIT")
+        assert (await waiting.result(), await c("COMMIT")) == ([], "40001")

@@ -161,8 +161,8 @@ class Autocommit:
         transaction = coordinator.transaction
         answer: Collected | SqlError
         try:
-            work = partial(self._run, write)
-            answer = yield from runner.locked(coordinator, work, None, is_optimistic=is_first)
+            coordinator.skips_locks = transaction.notes.is_optimistic = is_first
+            answer = yield from runner.locked(coordinator, partial(self._run, write), None)
         except IndexTooBigError as needed:
             runner.standing.locks.release_all()
             yield from IndexBuild(needed, transaction, self._random, runner.standing.locks).run()

@@ -82,13 +82,13 @@ class ExplicitTransactions:
         work: Callable[[Transaction], T],
         block: TransactionBlock,
     ) -> Steps[T]:
-        """See `Runner.locked`. Programs for a cluster without isolation levels expect only 40001 from a write."""
+        """See `Runner.locked`. Programs that write at SERIALIZABLE retry after 40001, but need not know 40P01."""
         try:
             return (yield from self._runner.locked(coordinator, work, block))
         except DeadlockError as error:
-            if self._standing.state.settings.has_levels or isinstance(parsed.ast, ast.Query | ast.LockTable):
+            if isinstance(parsed.ast, ast.Query | ast.LockTable):
                 raise
-            raise serialization_failure(coordinator.level, "a deadlock") from error
+            raise _of_write(error, coordinator.level) from None
 
     def control(self, request: StatementRequest, control: ast.TransactionControl) -> Steps[None]:
         """Run BEGIN, COMMIT, ROLLBACK or a savepoint statement. For warnings that can be errors, see `_in_vain`."""
@@ -211,7 +211,10 @@ class ExplicitTransactions:
         yield from self._runner.check_deferred(block)
         if self._standing.temporary is not None:
             self._runner.before_commit((yield from self._runner.opened(block)).transaction)
-        outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)
+        try:
+            outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)
+        except DeadlockError as error:
+            raise _of_write(error, coordinator.level) from None
         if not isinstance(outcome, Committed | Refused):
             raise lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
         if is_forgotten(outcome) and not (request.is_retry or submission.is_unsure):
@@ -259,6 +262,12 @@ def lost_conflict(level: Level, *, is_too_old: bool = False) -> SerializationFai
     if level is Level.SERIALIZABLE:
         return serialization_failure(level, "read/write dependencies among transactions")
     return serialization_failure(level)
+
+
+def _of_write(deadlock: DeadlockError, level: Level) -> SerializationFailureError:
+    if level is not Level.SERIALIZABLE:
+        return deadlock
+    return SerializationFailureError(deadlock.message, detail=deadlock.detail, hint=serialization_failure(level).hint)
 
 
 def _warning(error: SqlError) -> Notice:

@@ -116,6 +116,7 @@ class Runner:
             view = yield from open_view(OpenFreshView())
             transaction = self.transaction(view, record_reads=not block.is_read_only)
             coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
+            coordinator.skips_locks = not self.standing.state.settings.has_levels  # as in the release without locks
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
             view = yield from open_view(OpenFreshView())
             if not coordinator.move_to(view) and coordinator.transaction.record_reads:
@@ -181,8 +182,6 @@ class Runner:
         coordinator: Coordinator,
         work: Callable[[Transaction], T],
         block: TransactionBlock | None,
-        *,
-        is_optimistic: bool = False,
     ) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         standing = self.standing
@@ -203,7 +202,7 @@ class Runner:
                 standing.set_variables()
             return work(transaction)
 
-        return coordinator.run(run, is_optimistic=is_optimistic)
+        return coordinator.run(run)
 
     def check_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> None:
         """A query of the past needs its privileges both then and now. Raises `InsufficientPrivilegeError`."""

@@ -12,8 +12,11 @@
 | REPEATABLE READ | one                               | never                       | guards              |
 | SERIALIZABLE    | one                               | if no earlier read changed  | every read          |
 
-A statement that must move but may not fails with 40001. At every level, changes of the schema have a guard of their
-own (`schema_claims`).
+At every level, changes of the schema have a guard of their own (`schema_claims`).
+
+A statement that must move but may not fails with 40001. Only a plain write at SERIALIZABLE keeps its result instead,
+without its locks, and validation fails the COMMIT: programs may expect that error nowhere else. The same holds if it
+meets a deadlock over rows that its transaction has read.
 
 PostgreSQL locks each row when it reaches it, and evaluates only that row again if it has changed. Running the whole
 statement again keeps the executor free of waits, needs one message for all locks, and gives every statement one
@@ -39,6 +42,7 @@ from mynode.base.limits import (
 )
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
+    DeadlockError,
     ForeignKeyViolationError,
     ProgramLimitExceededError,
     SerializationFailureError,
@@ -118,6 +122,7 @@ class Coordinator:
 
     Attributes:
         may_move: false while open cursors read the view of a SERIALIZABLE transaction.
+        skips_locks: whether small plain writes leave their locks to the gate. Only at SERIALIZABLE.
 
     Invariant: a statement that raises leaves no writes and no locks behind.
     """
@@ -131,6 +136,7 @@ class Coordinator:
         "level",
         "locks",
         "may_move",
+        "skips_locks",
         "transaction",
     )
 
@@ -146,7 +152,7 @@ class Coordinator:
         self.level = level
         self.locks = locks
         self._advisory = advisory
-        self.may_move = True
+        self.may_move, self.skips_locks = True, False
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
         self._schema: SchemaGuard | None = None
@@ -186,20 +192,17 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run(self, work: Callable[[Transaction], T], *, is_optimistic: bool = False) -> Steps[T]:
+    def run(self, work: Callable[[Transaction], T]) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
 
         Raises the errors of `work` and of `Lock`, or `SerializationFailureError`.
-
-        Args:
-            is_optimistic: the transaction is proposed next, so a small statement leaves its locks to the gate.
         """
         writes, mark = self.transaction.writes, self.locks.mark()
         if self._schema is not None:  # A transaction that has let go of its view can find itself on a newer one.
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            return (yield from self._run_until_valid(work, savepoint, mark, is_optimistic=is_optimistic))
+            return (yield from self._run_until_valid(work, savepoint, mark))
         except BaseException:
             writes.rollback_to(savepoint)
             self.locks.release_to(mark)
@@ -207,20 +210,18 @@ class Coordinator:
         finally:
             writes.release(savepoint)
 
-    def _run_until_valid(
-        self, work: Callable[[Transaction], T], savepoint: int, mark: int, *, is_optimistic: bool
-    ) -> Steps[T]:
+    def _run_until_valid(self, work: Callable[[Transaction], T], savepoint: int, mark: int) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
-        restarts, reads_exactly = 0, False
+        restarts, reads_exactly, is_optimistic = 0, False, transaction.notes.is_optimistic
         while True:
             statement = transaction.for_statement(busy)
             statement.notes.reads_exactly, statement.notes.is_optimistic = reads_exactly, is_optimistic
             answer = _answer(work, statement)
             written = transaction.writes.written_since(savepoint)
-            if is_optimistic and not isinstance(answer, SqlError) and _is_for_the_gate(statement, written):
-                transaction.reads.add_all(statement.reads)
-                return answer[0]
+            is_small = len(written) <= OPTIMISTIC_WRITES and not isinstance(answer, SqlError)
+            if self.skips_locks and is_small and self._is_plain(statement, written):
+                return self._without_locks(statement, answer, mark)
             if statement.notes.skips and not reads_exactly and self.level is Level.SERIALIZABLE:
                 reads_exactly = True  # The rows that a scan reads ahead are those that other workers take next.
                 transaction.writes.rollback_to(savepoint)
@@ -231,15 +232,23 @@ class Coordinator:
                 statement.reads.add_range(CATALOG, CATALOG_END)
             elif needs.has_claims and self._schema is None:
                 self._schema = SchemaGuard(statement.view)
-            granted = yield from locks.acquire(needs.locks)
+            try:
+                granted = yield from locks.acquire(needs.locks)
+            except DeadlockError:
+                if not self._is_plain(statement, written) or transaction.reads.keys.keys().isdisjoint(written):
+                    raise
+                return self._without_locks(statement, answer, mark)
             if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
                 granted = yield from self._advisory.view_of_grant()
             if not isinstance(granted, Busy) and self._is_valid(statement, needs, granted, restarts):
                 break
+            is_lost = isinstance(granted, ReadView) and not self._may_restart(granted)
+            if is_lost and self._is_plain(statement, written):
+                return self._without_locks(statement, answer, mark)
             transaction.writes.rollback_to(savepoint)
             if isinstance(granted, Busy):
                 busy.update(granted.keys)
-            elif granted is not None and not self._may_restart(granted):
+            elif granted is not None and is_lost:
                 raise self._why_not(work, granted)
             elif (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
                 locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
@@ -248,6 +257,20 @@ class Coordinator:
             raise answer
         if restarts:
             locks.release_surplus(mark, needs.locks)
+        return answer[0]
+
+    def _is_plain(self, statement: Transaction, written: Sequence[bytes]) -> bool:
+        """Whether all reads of the statement are validated, and the gate can derive all its locks."""
+        is_explicit = statement.notes.is_explicit or any(key[:1] == CATALOG for key in written)
+        return self.level is Level.SERIALIZABLE and not is_explicit
+
+    def _without_locks(self, statement: Transaction, answer: tuple[T] | SqlError, mark: int) -> T:
+        """Leave the statement, and the later ones, to the gate and to validation."""
+        self.skips_locks = True
+        self.locks.release_to(mark)
+        self.transaction.reads.add_all(statement.reads)
+        if isinstance(answer, SqlError):
+            raise answer
         return answer[0]
 
     def _is_valid(self, statement: Transaction, needs: Needs, newest: ReadView | None, restarts: int) -> bool:
@@ -371,15 +394,6 @@ def _answer(work: Callable[[Transaction], T], statement: Transaction) -> tuple[T
         raise
     except SqlError as error:
         return error
-
-
-def _is_for_the_gate(statement: Transaction, written: Sequence[bytes]) -> bool:
-    """Whether the gate can derive all locks of the statement, and a conflict would waste little."""
-    return (
-        not statement.notes.is_explicit
-        and len(written) <= OPTIMISTIC_WRITES
-        and not any(key[:1] == CATALOG for key in written)
-    )
 
 
 def command_of(submission: Submission, transaction: Transaction, result: bytes) -> Steps[TransactionCommand | Outcome]:
