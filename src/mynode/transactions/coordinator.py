@@ -242,13 +242,13 @@ class Coordinator:
                 granted = yield from self._advisory.view_of_grant()
             if not isinstance(granted, Busy) and self._is_valid(statement, needs, granted, restarts):
                 break
-            is_lost = isinstance(granted, ReadView) and not self._may_restart(granted)
-            if is_lost and self._is_plain(statement, written):
+            is_plain = self._is_plain(statement, written)
+            if is_plain and isinstance(granted, ReadView) and not self._may_restart(granted):
                 return self._without_locks(statement, answer, mark)
             transaction.writes.rollback_to(savepoint)
             if isinstance(granted, Busy):
                 busy.update(granted.keys)
-            elif granted is not None and is_lost:
+            elif granted is not None and not (is_plain or self._may_restart(granted)):
                 raise self._why_not(work, granted)
             elif (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
                 locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
