@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from mynode.base.errors import ConfigError
+from mynode.torture.clients import BY_NAME
 from mynode.torture.main import run_torture
 from mynode.torture.nemesis import FAULTS
-from mynode.torture.workloads import WORKLOADS
 from tests.support.examples import IS_SOAK
 
 pytestmark = pytest.mark.cluster
@@ -34,6 +34,6 @@ def test_torture_finds_nothing_wrong_and_reports_it(tmp_path: Path) -> None:
     assert any(f"<td>{name}" in page for name in FAULTS)
     assert "//" not in page, "no other hosts"
     histories = {path.stem: path.read_text("utf-8") for path in tmp_path.glob("*.edn")}
-    assert len(histories) == len(WORKLOADS)
+    assert len(histories) == len(BY_NAME)
     assert ":type :ok" in histories["list-append"]
     assert not [*tmp_path.glob("nodes-*")]
