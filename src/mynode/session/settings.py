@@ -197,11 +197,6 @@ class Settings:
         return self.milliseconds("lock_timeout")
 
     @cached_property
-    def deadlock_timeout_ms(self) -> int:
-        """How long a statement waits for a lock before it is checked for a deadlock."""
-        return self.milliseconds("deadlock_timeout")
-
-    @cached_property
     def reported(self) -> Mapping[str, str]:
         """The values of the settings in `REPORTED` and `FOR_FORMATTING`, and of the user and role if they are set."""
         who = {name: self.changed[name] for name in (AUTHORIZATION, ROLE) if name in self.changed}
@@ -461,9 +456,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     ),
     DATABASE: Setting(FIRST_NAME, "The database in which statements run.", any_text),
     "datestyle": Setting("ISO, MDY", "The format of dates, and the order of the fields in 01/02/03.", read_date_style),
-    "deadlock_timeout": Setting(
-        "1s", "How long a wait for a lock lasts before it is checked for a deadlock.", Integer("ms", least=1)
-    ),
+    "deadlock_timeout": Setting("1s", "No effect: a deadlock is found as soon as it arises.", Integer("ms", least=1)),
     DEFAULT_ISOLATION: Setting(SERIALIZABLE, "The isolation level of new transactions.", OneOf(LEVELS)),
     DEFAULT_READ_ONLY: Setting("off", "Whether new transactions are READ ONLY.", read_boolean),
     "extra_float_digits": Setting(
