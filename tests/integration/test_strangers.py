@@ -172,14 +172,14 @@ async def test_a_stream_that_is_not_for_this_node_is_refused(port: Port, hello: 
 async def test_a_caller_that_keeps_the_node_waiting_is_sent_away(port: Port, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(guard, "FIRST_MESSAGE_TIMEOUT_S", 0.05)
 
-    async def wait() -> str | None:
+    async def wait() -> None:
         async with port._call(PEER_STREAM, {}) as stream:
             await stream.send_request()
-            with pytest.raises(GRPCError) as caught:
-                await stream.recv_message()
-            return caught.value.message
+            await stream.recv_message()
 
-    assert await await_in_asyncio(wait()) == "no message arrived within 0.05 s"
+    with pytest.raises(GRPCError) as caught:
+        await await_in_asyncio(wait())
+    assert caught.value.message == "no message arrived within 0.05 s"
     await port.hung_up()
 
 
