@@ -13,6 +13,7 @@ from mynode.base.limits import TICK_MS
 from mynode.raft.config import RaftConfig
 from mynode.raft.effects import Effects
 from mynode.raft.events import (
+    Admit,
     CancelProposal,
     CancelRead,
     ChangeMembership,
@@ -71,7 +72,10 @@ class RandomSchedule:
             caught_up_entries=random.choice((2, 1_000)),
             promise_ms=(ELECTION_TICKS - 2) * TICK_MS if leases else 0,
             lease_reads=leases,
+            is_gated=seed % 3 == 0,
         )
+        self._at_gates: dict[NodeId, list[Admit]] = {}
+        """What the gates will admit with the next tick, when its node may have lost its term."""
         self.cluster = RaftCluster(
             size,
             joining=joining,
@@ -177,6 +181,8 @@ class RandomSchedule:
         for event in events:
             self.happened[type(event.message if isinstance(event, Receive) else event).__name__] += 1
         self.happened.update(name for name in Effects.__struct_fields__ if getattr(effects, name))
+        if effects.offered:
+            self._at_gates.setdefault(node.node_id, []).append(Admit(node.core.status().term, effects.offered))
         for entry in effects.committed:
             if self.waiting.get(entry.proposal_id) is node:
                 del self.waiting[entry.proposal_id]
@@ -462,6 +468,8 @@ class RandomSchedule:
             if isinstance(event, Tick):
                 self._clocks.wait_for_tick(node_id)
                 self.cluster.clocks_ms = self._clocks.read()
+                for admit in self._at_gates.pop(node_id, ()):
+                    self.cluster.step(node_id, admit)
             self.cluster.step(node_id, event)
 
 

@@ -131,7 +131,7 @@ class ErrorInfo(Frozen):
     @property
     def full_detail(self) -> str | None:
         """The detail and the context, for protocols that have no field for the context."""
-        return "\n".join(filter(None, (self.detail, self.context))) or None
+        return "\n".join(filter(None, (self.detail, self.context))) or self.detail
 
     @classmethod
     def of(cls, error: MyNodeError, *, retryable: bool | None = None) -> ErrorInfo:

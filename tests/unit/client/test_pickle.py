@@ -16,6 +16,7 @@ from mynode.base.errors import MyNodeError
 from mynode.client.result import Result
 from mynode.relation.index_build import IndexTooBigError
 from mynode.session.api import ColumnInfo
+from mynode.sql.routines.errors import RoutineError
 
 WORDS = {"position": 3, "hint": "a hint", "detail": "a detail"}
 DAMAGE = {"file": "tree.pages", "offset": 5, "hint": "a hint"}
@@ -32,7 +33,7 @@ def error_classes() -> list[type[Exception]]:
     found: list[type[Exception]] = [MyNodeError, dbapi.Error]
     for cls in found:
         found += [one for one in cls.__subclasses__() if one.__module__.startswith("mynode.") and one not in found]
-    return [cls for cls in found if cls is not IndexTooBigError]  # which never leaves its session
+    return [cls for cls in found if cls not in (IndexTooBigError, RoutineError)]  # which never leave their node
 
 
 def made(cls: type[Exception]) -> Exception:

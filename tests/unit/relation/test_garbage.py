@@ -6,6 +6,7 @@ import pytest
 
 from mynode.machine.machine import Machine
 from mynode.mvcc import keyspace
+from mynode.relation.counter_records import counter_key
 from tests.support.page_engine import memory_engine
 from tests.support.sql_sessions import SessionDatabase
 
@@ -21,7 +22,8 @@ MADE = (
 
 def keys(database: SessionDatabase) -> list[bytes]:
     """Those of rows, index entries and counters, tombstones too, and what is noted as garbage."""
-    return [key for key, _ in database.machine.view().tree.scan(keyspace.ROWS, keyspace.MACHINE)]
+    found = database.machine.view().tree.scan(keyspace.ROWS, keyspace.MACHINE)
+    return [key for key, _ in found if key != counter_key(0)]  # That counter gives ids to new tables.
 
 
 def settle(database: SessionDatabase) -> None:

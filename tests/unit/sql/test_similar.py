@@ -47,7 +47,7 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         ("SELECT a FROM t ORDER BY 1", None),
         ("SELECT a FROM t WHERE b = 5 -- it's here", None),
         ("SELECT a FROM t WHERE b = $$5$$ AND c = 5", None),
-        ("SELECT a FROM t WHERE b = 5 FOR UPDATE", None),
+        ("SELECT a FROM t WHERE b = 5 FOR UPDATE", ("SELECT a FROM t WHERE b = $1 FOR UPDATE", (5,))),
         ("CREATE TABLE t (a INTEGER CHECK (a > 5))", None),
     ],
 )
