@@ -50,7 +50,12 @@ class Notice(Frozen):
 
     def packed(self) -> tuple[str | None, ...]:
         """The four fields that nodes and clients of all versions read. The hint is added to the detail."""
-        return self.message, self.sqlstate, self.severity, "\n".join(filter(None, (self.detail, self.hint))) or None
+        return (
+            self.message,
+            self.sqlstate,
+            self.severity,
+            "\n".join(filter(None, (self.detail, self.hint))) or self.detail,
+        )
 
 
 class Completion(Frozen):
