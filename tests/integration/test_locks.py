@@ -16,7 +16,7 @@ ROW_MODES = ["KEY SHARE", "SHARE", "NO KEY UPDATE", "UPDATE"]
 )
 async def test_a_writer_waits_and_then_follows_its_level(nursery, autojump_clock, level, answer):
     async with users(nursery, *TABLE, level=level) as (_, (a, b, c)):
-        await b("BEGIN", "SELECT n FROM t WHERE id = 1")
+        await b("BEGIN", "SELECT sum(n) FROM t")
         await a("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
         waiting = await b.waits("UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n")
         assert await c("SELECT n FROM t WHERE id = 1") == [10]
@@ -169,17 +169,22 @@ async def test_workers_take_different_jobs_by_index(nursery, autojump_clock):
         assert "Seq Scan" not in "".join(await everybody[0](f"EXPLAIN {take}"))
 
 
-@pytest.mark.parametrize(
-    ("first", "answers"), [("SELECT 1", ("40001", [])), ("SELECT n FROM t WHERE id = 1", ([], "40001"))]
-)
-async def test_serializable_writers_need_to_know_only_40001(nursery, autojump_clock, first, answers):
+async def test_serializable_writers_need_to_know_only_40001(nursery, autojump_clock):
     async with users(nursery, *TABLE, level="serializable") as (_, (a, b, _)):
         await a("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
-        await b("BEGIN", first, "UPDATE t SET n = n + 2 WHERE id = 2")
+        await b("BEGIN", "UPDATE t SET n = n + 2 WHERE id = 2")
         waiting = await a.waits("UPDATE t SET n = n + 1 WHERE id = 2", "COMMIT")
-        assert (await b("UPDATE t SET n = n + 2 WHERE id = 1"), await b("COMMIT")) == answers
+        assert await b("UPDATE t SET n = n + 2 WHERE id = 1") == "40001"
         assert await waiting.result() == []
-        assert await b("SELECT n FROM t ORDER BY id") == [11, 21, 30]
+        assert await b("ROLLBACK", "SELECT n FROM t ORDER BY id") == [11, 21, 30]
+
+
+async def test_a_serializable_write_of_a_row_that_was_read_waits_at_commit(nursery, autojump_clock):
+    async with users(nursery, *TABLE, level="serializable") as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = 11 WHERE id = 1")
+        assert await b("BEGIN", "SELECT n FROM t WHERE id = 1", "UPDATE t SET n = 12 WHERE id = 1") == []
+        waiting = await b.waits("COMMIT")
+        assert (await a("COMMIT"), await waiting.result()) == ([], "40001")
 
 
 async def test_without_levels_plain_writers_meet_only_at_commit(nursery, autojump_clock):

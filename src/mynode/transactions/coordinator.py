@@ -15,8 +15,8 @@
 At every level, changes of the schema have a guard of their own (`schema_claims`).
 
 A statement that must move but may not fails with 40001. Only a plain write at SERIALIZABLE keeps its result instead,
-without its locks, and validation fails the COMMIT: programs may expect that error nowhere else. The same holds if it
-meets a deadlock over rows that its transaction has read.
+without its locks, and validation fails the COMMIT: programs may expect that error nowhere else. Waiting cannot save
+such a write if its transaction has read the row before. So it then asks for no locks, unless the transaction has some.
 
 PostgreSQL locks each row when it reaches it, and evaluates only that row again if it has changed. Running the whole
 statement again keeps the executor free of waits, needs one message for all locks, and gives every statement one
@@ -42,7 +42,6 @@ from mynode.base.limits import (
 )
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
-    DeadlockError,
     ForeignKeyViolationError,
     ProgramLimitExceededError,
     SerializationFailureError,
@@ -220,7 +219,8 @@ class Coordinator:
             answer = _answer(work, statement)
             written = transaction.writes.written_since(savepoint)
             is_small = len(written) <= OPTIMISTIC_WRITES and not isinstance(answer, SqlError)
-            if self.skips_locks and is_small and self._is_plain(statement, written):
+            is_read = not (locks.held or transaction.reads.keys.keys().isdisjoint(written))
+            if (self.skips_locks or is_read) and is_small and self._is_plain(statement, written):
                 return self._without_locks(statement, answer, mark)
             if statement.notes.skips and not reads_exactly and self.level is Level.SERIALIZABLE:
                 reads_exactly = True  # The rows that a scan reads ahead are those that other workers take next.
@@ -232,12 +232,7 @@ class Coordinator:
                 statement.reads.add_range(CATALOG, CATALOG_END)
             elif needs.has_claims and self._schema is None:
                 self._schema = SchemaGuard(statement.view)
-            try:
-                granted = yield from locks.acquire(needs.locks)
-            except DeadlockError:
-                if not self._is_plain(statement, written) or transaction.reads.keys.keys().isdisjoint(written):
-                    raise
-                return self._without_locks(statement, answer, mark)
+            granted = yield from locks.acquire(needs.locks)
             if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
                 granted = yield from self._advisory.view_of_grant()
             if not isinstance(granted, Busy) and self._is_valid(statement, needs, granted, restarts):
@@ -265,8 +260,7 @@ class Coordinator:
         return self.level is Level.SERIALIZABLE and not is_explicit
 
     def _without_locks(self, statement: Transaction, answer: tuple[T] | SqlError, mark: int) -> T:
-        """Leave the statement, and the later ones, to the gate and to validation."""
-        self.skips_locks = True
+        """Leave the statement to the gate and to validation."""
         self.locks.release_to(mark)
         self.transaction.reads.add_all(statement.reads)
         if isinstance(answer, SqlError):
