@@ -57,7 +57,7 @@ def format_record(record: Record, format_value: Callable[[Any], str]) -> str:
     return f"({joined(map(shown, with_pauses(record.values)), ',')})"
 
 
-_ENTRY_PIECE: Final = re.compile(r"""\\(?s:.)|""|[",)]|[^\\",)]{1,10000}""")
+_ENTRY_PIECE: Final = re.compile(r"""\\(?s:.)|"+|[,)]|[^\\",)]{1,10000}""")
 
 
 def split_record(text: str, count: int) -> list[str | None]:
@@ -75,8 +75,9 @@ def split_record(text: str, count: int) -> list[str | None]:
                 end = match.end()
                 break
         elif piece[0] == '"':
-            pieces.append('"' if piece == '""' and is_quoted else "")
-            is_quoted ^= piece == '"'
+            inside = len(piece) - (not is_quoted)  # Inside quotes, a pair stands for one, and an odd one ends them.
+            pieces.append('"' * (inside // 2))
+            is_quoted = inside % 2 == 0
         else:
             pieces.append(piece.removeprefix("\\"))
     if end and end == len(body) and len(entries) == count:
