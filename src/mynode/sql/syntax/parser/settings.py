@@ -172,8 +172,8 @@ def parse_defaults(
     return ast.AlterDefaults(kind, role, database, name, _parse_values(cursor), False, position)
 
 
-_STATEMENTS: Final = """SELECT pid AS session, usename AS "user", state, now() - query_start AS age, query
-    FROM pg_catalog.pg_stat_activity ORDER BY state LIKE 'idle%', query_start"""
+_STATEMENTS: Final = """SELECT pid AS session, usename AS "user", state, clock_timestamp() - query_start AS age,
+    query FROM pg_catalog.pg_stat_activity ORDER BY state LIKE 'idle%', query_start"""
 
 
 def parse_show(cursor: Cursor) -> ast.Show | ast.ShowTables | ast.ShowColumns | ast.ShowIndexes | ast.Query:
