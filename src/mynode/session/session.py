@@ -160,23 +160,23 @@ class Session:
 
     def observed(self, elapsed_s: Callable[[], float], cancel: Callable[[], None]) -> None:
         """Register the actor's callbacks, which return the age of the running statement and cancel it."""
-        self.standing.activity.elapsed_s, self.standing.activity.cancel = elapsed_s, cancel
+        self.standing.backend.elapsed_s, self.standing.backend.cancel = elapsed_s, cancel
 
     def began(self, request: StatementRequest) -> None:
         """Show the statement to other sessions."""
-        activity, locks = self.standing.activity, self.standing.locks
+        backend, locks = self.standing.backend, self.standing.locks
         locks.sequence, locks.timeout_ms = request.sequence, self.standing.state.settings.lock_timeout_ms
-        activity.sql, activity.is_running = request.sql, True
+        backend.sql, backend.is_running = request.sql, True
 
     def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
         """Count the statement that has begun. `sqlstate` is its error code, if it failed."""
-        activity, statistics = self.standing.activity, self._standings.statistics
-        activity.is_running, activity.took_s = False, seconds
-        statistics.add(counts or statistics.counts_of(activity.sql), seconds, rows, sqlstate)
+        backend, statistics = self.standing.backend, self._standings.statistics
+        backend.is_running, backend.took_s = False, seconds
+        statistics.add(counts or statistics.counts_of(backend.sql), seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
-        text, standing = self._standings.statistics.counts_of(self.standing.activity.sql).text, self.standing
+        text, standing = self._standings.statistics.counts_of(self.standing.backend.sql).text, self.standing
         try:
             use_identity(standing.identity)
             use_search_path(standing.search_path)

@@ -140,7 +140,7 @@ class Standing:
         temporary: the schema of its temporary tables, once it has created one; see `relation.names`.
         needs_defaults: whether `take_defaults` must be called before the next statement outside a transaction.
         number: its process id, which is unique in the cluster.
-        backend, activity: the session as others see it, with its current statement.
+        backend: the session as others see it, with its current statement.
         tracing: notes about the running statement, if it is traced.
         trace: the notes about the last traced statement.
     """
@@ -154,7 +154,6 @@ class Standing:
         "_told_state",
         "_variables",
         "_variables_of",
-        "activity",
         "advisory",
         "backend",
         "block",
@@ -172,7 +171,7 @@ class Standing:
 
     def __init__(self, others: Standings, user: str, user_id: int | None) -> None:
         self._others = others
-        self.backend = self.activity = others.backends.new(self)
+        self.backend = others.backends.new(self)
         self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
         self._login_path = read_path(DEFAULT_PATH, user)
