@@ -9,8 +9,8 @@ from typing import Final
 
 import trio
 
-from mynode.actors.connection import FrontConnection
-from mynode.actors.ports import NodeIdentity, NodeStatus, SessionPort
+from mynode.actors.plumbing.connection import FrontConnection
+from mynode.actors.plumbing.ports import NodeIdentity, NodeStatus, SessionPort
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, DataDirectoryError, ShuttingDownError
 from mynode.node import STOP_TIMEOUT_S, Node, Surroundings, Timing, open_files

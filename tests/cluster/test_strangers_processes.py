@@ -10,8 +10,8 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.actors.peer_link import LAST_RETRY_S
-from mynode.actors.ports import NodeStatus
+from mynode.actors.auxiliary.peer_link import LAST_RETRY_S
+from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.exit_codes import EXIT_DAMAGED

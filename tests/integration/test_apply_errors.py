@@ -9,8 +9,8 @@ import trio
 from structlog.testing import CapturedCall, CapturingLogger
 
 from mynode.actors import state_machine
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.newest_view import NewestView
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import RAFT_INBOX, STATE_INBOX, ApplyEntries, RaftMessage, StateMessage
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk_memory import MemoryDisk

@@ -13,7 +13,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors import commit_delay
-from mynode.actors.open_session import OpenSession, Timeouts
+from mynode.actors.plumbing.open_session import OpenSession, Timeouts
 from mynode.raft.core import RaftCore
 from mynode.session import system_settings
 from mynode.session.api import CancelRequest, CloseRequest, StatementReply, StatementRequest, TransactionStatus

@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.state_access import StateAccess
+from mynode.actors.plumbing.state_access import StateAccess
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
 from mynode.raft.core import RaftCore
 from mynode.session import batch

@@ -16,7 +16,7 @@ import psycopg
 import pytest
 import trio
 
-from mynode.actors.ports import NodeIdentity
+from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.access import Access, parse_target
 from mynode.base.address import Address
 from mynode.base.certificates import Certificates

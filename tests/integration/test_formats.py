@@ -6,7 +6,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.ports import Hello
+from mynode.actors.plumbing.ports import Hello
 from mynode.base.errors import OperationRefusedError
 from mynode.testing.in_process import InProcessCluster, SqlClient
 

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from mynode.actors import checkpointer
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.newest_view import NewestView
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import (
     RAFT_INBOX,
     STATE_INBOX,

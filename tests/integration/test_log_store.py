@@ -8,7 +8,7 @@ from trio.testing import MockClock
 
 from mynode.actors import log_store
 from mynode.actors.log_store import LogStoreActor, inline
-from mynode.actors.mailbox import Inbox
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.protocol import LOG_INBOX, RAFT_INBOX, CutLog, LogMessage, RaftMessage
 from mynode.base.disk_memory import MemoryDisk
 from mynode.raft.events import Compacted

@@ -18,7 +18,7 @@ import trio
 from structlog.testing import capture_logs
 
 from mynode.actors import logins
-from mynode.actors.logins import Authentication, Caller
+from mynode.actors.plumbing.logins import Authentication, Caller
 from mynode.actors.rpc_front import no_roles
 from mynode.base.access import parse_target
 from mynode.base.address import Address

@@ -7,11 +7,12 @@ from random import Random
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.health import Health
-from mynode.actors.links import PeerLinks
 from mynode.actors.log_store import LogStoreActor, inline
-from mynode.actors.mailbox import Inbox
-from mynode.actors.newest_view import NewestView
+from mynode.actors.plumbing.health import Health
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.protocol import (
     LOG_INBOX,
     PAGES_INBOX,
@@ -24,7 +25,6 @@ from mynode.actors.protocol import (
     StateMessage,
 )
 from mynode.actors.raft import RaftActor
-from mynode.actors.ticker import Ticker
 from mynode.base.disk_memory import MemoryDisk
 from mynode.base.limits import MAX_LOAD_BYTES, MAX_UNAPPLIED_BYTES, MIB, TICK_MS
 from mynode.mvcc.view import ReadView

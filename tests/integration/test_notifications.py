@@ -112,7 +112,7 @@ async def test_concurrent_commits_keep_all_their_notifications(nursery, autojump
 @pytest.mark.parametrize("fault", ["crash", "snapshot", "cut off", "overflow"])
 async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_clock, monkeypatch, fault):
     monkeypatch.setattr("mynode.node.node.RaftConfig", partial(RaftConfig, follower_patience_ticks=40))
-    monkeypatch.setattr("mynode.actors.errands.LEADERLESS_S", 1 if fault == "cut off" else 100)
+    monkeypatch.setattr("mynode.actors.auxiliary.errands.LEADERLESS_S", 1 if fault == "cut off" else 100)
     async with sessions(nursery, checkpoint_entries=4, segment_bytes=1024) as (cluster, (sender, listener, _)):
         node = await pid_of(listener) // 32768 + 1
         await run(listener, "LISTEN a")

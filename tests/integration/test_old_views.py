@@ -11,7 +11,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.open_session import Timeouts
+from mynode.actors.plumbing.open_session import Timeouts
 from mynode.base.errors import QueryCanceledError, SnapshotTooOldError
 from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S
 from mynode.base.sql_errors import IdleInTransactionTimeoutError

@@ -10,9 +10,9 @@ import trio
 from structlog.testing import capture_logs
 from trio.testing import MockClock
 
-from mynode.actors.mailbox import Inbox
-from mynode.actors.peer_link import PeerLinkActor
-from mynode.actors.ports import PeerMessage
+from mynode.actors.auxiliary.peer_link import PeerLinkActor
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.ports import PeerMessage
 from mynode.actors.protocol import RAFT_INBOX, PeerBatch, RaftMessage
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError

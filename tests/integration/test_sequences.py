@@ -6,7 +6,7 @@ import pytest
 import trio
 
 import mynode
-from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
+from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages

@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.turns import Seat, Turns
+from mynode.actors.plumbing.turns import Seat, Turns
 from mynode.base.errors import NoQuorumError, OutcomeUnknownError, QueryCanceledError
 from mynode.base.pausing import counted_turns
 from mynode.base.sql_errors import (

@@ -6,9 +6,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.connection import REFUSALS
+from mynode.actors.plumbing.connection import REFUSALS
+from mynode.actors.plumbing.turns import Seat, Turns
 from mynode.actors.protocol import FRONT_REQUESTS, ApplyEntries, StateMessage
-from mynode.actors.turns import Seat, Turns
 from mynode.base.errors import QueryCanceledError
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.sweeper import INTERVAL_S
+from mynode.actors.auxiliary.sweeper import INTERVAL_S
 from mynode.node.node import Node
 from mynode.relation.temporary import temporary_schemas
 from mynode.testing.in_process import InProcessCluster, SqlClient

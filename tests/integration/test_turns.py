@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.turns import PATIENCE_S, SMALL_BYTES, LoopWatch, Seat, Turns
+from mynode.actors.plumbing.turns import PATIENCE_S, SMALL_BYTES, LoopWatch, Seat, Turns
 from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import MIB
 from mynode.base.measures import Measures
@@ -176,7 +176,7 @@ async def test_statements_that_begin_take_turns_when_the_loop_is_busy(autojump_c
 
 async def test_the_watch_knows_when_the_loop_last_looked_at_the_network(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 5.0
-    monkeypatch.setattr("mynode.actors.turns.perf_counter", lambda: now)
+    monkeypatch.setattr("mynode.actors.plumbing.turns.perf_counter", lambda: now)
     watch = LoopWatch(Measures())
     assert not watch.is_busy()
     now = 5.02

@@ -20,9 +20,9 @@ import structlog
 import mynode.machine.machine
 import mynode.transactions.advisory
 import mynode.transactions.gate
-from mynode.actors.batcher import BatcherActor
-from mynode.actors.checkpointer import CheckpointerActor
-from mynode.actors.state_access import StateAccess
+from mynode.actors.auxiliary.batcher import BatcherActor
+from mynode.actors.auxiliary.checkpointer import CheckpointerActor
+from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk_memory import MemoryFile
 from mynode.client.link import Link

@@ -11,7 +11,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.open_session import DEFAULT_TIMEOUTS, Timeouts
+from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.base.pausing import counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
 from mynode.session.short_statements import ShortStatements

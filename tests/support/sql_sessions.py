@@ -196,7 +196,7 @@ class LocalSession:
 
 
 def _driven(steps: Generator[Effect, Answer, T], perform: Callable[[Effect], Answer]) -> T:
-    """`mynode.actors.driving.drive`, without waits."""
+    """`mynode.actors.plumbing.driving.drive`, without waits."""
     answer: Answer = None
     error: MyNodeError | None = None
     while True:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.actors.tracer import Tracer
+from mynode.actors.auxiliary.tracer import Tracer
 from mynode.raft.membership import Membership
 
 

@@ -8,7 +8,7 @@ from typing import Final, Protocol, TypeVar, assert_never
 import structlog
 import trio
 
-from mynode.actors.mailbox import Inbox
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.protocol import (
     AppendPersists,
     CutLog,

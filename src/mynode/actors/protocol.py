@@ -41,10 +41,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import trio
 
-from mynode.actors.connection import Connection
-from mynode.actors.errand_messages import Result
-from mynode.actors.mailbox import Forwarded, Reply
-from mynode.actors.ports import PeerMessage, Refuse
+from mynode.actors.plumbing.connection import Connection
+from mynode.actors.plumbing.errand_messages import Result
+from mynode.actors.plumbing.mailbox import Forwarded, Reply
+from mynode.actors.plumbing.ports import PeerMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
@@ -64,7 +64,7 @@ from mynode.transactions.effects import Lock
 from mynode.transactions.lock_messages import Busy, LockAnswers, LockRequests, Release, TurnedAway
 
 if TYPE_CHECKING:
-    from mynode.actors.open_session import Interruption, OpenSession
+    from mynode.actors.plumbing.open_session import Interruption, OpenSession
 
 LOG_INBOX: Final = 1_024
 PAGES_INBOX: Final = 64

@@ -11,12 +11,14 @@ import structlog
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.health import Health, Trouble
-from mynode.actors.links import PeerLinks
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.newest_view import NewestView
-from mynode.actors.operators import OperatorAsks
-from mynode.actors.ports import Refuse
+from mynode.actors.auxiliary.tracer import Tracer
+from mynode.actors.plumbing.health import Health, Trouble
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.operators import OperatorAsks
+from mynode.actors.plumbing.ports import Refuse
+from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.protocol import (
     RAFT_RESERVED,
     AbandonProposal,
@@ -50,8 +52,6 @@ from mynode.actors.protocol import (
     TickNow,
     TransferAsk,
 )
-from mynode.actors.ticker import Ticker
-from mynode.actors.tracer import Tracer
 from mynode.base.errors import (
     DiskFullError,
     MyNodeError,
@@ -102,7 +102,7 @@ class RaftActor:
     - `_proposers` holds the proposals of this node that are neither committed nor rejected, `_readers` the reads whose
       index is not known yet.
     - `_streams` has, for each node, the function that closes the stream on which its last message came.
-    - `_calm_ticks` counts the ticks since the last message that gave this node any work; see `actors.ticker`.
+    - `_calm_ticks` counts the ticks since the last message that gave this node any work; see `actors.plumbing.ticker`.
     - `_held` holds the messages that may leave only once a persist is durable, in order.
     - log_store has at most one append at a time; `_unpersisted` holds the persists that came since.
     - state_machine's backlog is at most about `MAX_UNAPPLIED_BYTES`. After each half of that amount, an `ApplyEntries`

@@ -21,9 +21,10 @@ import structlog
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.connection import Connection, FrontConnection
-from mynode.actors.mailbox import Forwarded, Inbox
-from mynode.actors.open_session import Interruption, OpenSession, Reason
+from mynode.actors.plumbing.connection import Connection, FrontConnection
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox
+from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
+from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
     Disconnect,
@@ -36,7 +37,6 @@ from mynode.actors.protocol import (
     WakeSession,
     WakeUp,
 )
-from mynode.actors.short_waits import ShortWaits
 from mynode.actors.sql_session import Services, run_session
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId

@@ -10,15 +10,15 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.alarms import Alarms
-from mynode.actors.driving import back_off, drive
-from mynode.actors.errands import ErrandsActor
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.open_session import Reason
+from mynode.actors.auxiliary.errands import ErrandsActor
+from mynode.actors.auxiliary.tracer import Tracer
+from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.driving import back_off, drive
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.open_session import Reason
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import FrontMessage, RunAlone, SessionBack
-from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.actors.tracer import Tracer
-from mynode.actors.turns import Turns
 from mynode.base.errors import InvariantViolation, MyNodeError, NoQuorumError, QueryCanceledError, ShuttingDownError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message

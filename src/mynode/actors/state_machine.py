@@ -9,8 +9,9 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.newest_view import NewestView
+from mynode.actors.auxiliary.tracer import Tracer
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import (
     Applied,
     ApplyEntries,
@@ -22,7 +23,6 @@ from mynode.actors.protocol import (
     ReplaceMachine,
     StateMessage,
 )
-from mynode.actors.tracer import Tracer
 from mynode.base.errors import OutcomeUnknownError, ShuttingDownError
 from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant

@@ -10,7 +10,7 @@
 |        | constraint modes, view options (`relation.catalog_codec`)   |
 
 While nodes are upgraded one by one, some of them still run the old program. So each node tells the others its format,
-and writes nothing into the log that one of them cannot read. For format 3, `actors.formats` decides.
+and writes nothing into the log that one of them cannot read. For format 3, `actors.auxiliary.formats` decides.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.ports import NodeStatus
+from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NodeSilentError
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant

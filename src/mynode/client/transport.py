@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from mynode.actors.ports import NodeStatus
+from mynode.actors.plumbing.ports import NodeStatus
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
 
 

@@ -11,7 +11,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.ports import Members, MemberStatus, NodeIdentity
+from mynode.actors.plumbing.ports import Members, MemberStatus, NodeIdentity
 from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 
 import trio
 
-from mynode.actors.ports import NodeStatus
+from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken

@@ -18,7 +18,7 @@ import trio
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from mynode.actors.ports import NodeStatus
+from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.access import Target
 from mynode.base.address import Address
 from mynode.base.errors import MyNodeError

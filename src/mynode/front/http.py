@@ -18,8 +18,8 @@ from typing import Final
 import h11
 import trio
 
-from mynode.actors.logins import Logins
-from mynode.actors.ports import ClusterPort
+from mynode.actors.plumbing.logins import Logins
+from mynode.actors.plumbing.ports import ClusterPort
 from mynode.base.access import read_credentials
 from mynode.base.errors import LoadError, MyNodeError, NotProvenError
 from mynode.base.imports import late_import

@@ -29,8 +29,8 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.logins import Authentication, Logins
-from mynode.actors.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
+from mynode.actors.plumbing.logins import Authentication, Logins
+from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
 from mynode.base.address import Address
 from mynode.base.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
 from mynode.base.cluster_token import ClusterToken
@@ -87,7 +87,7 @@ async def serve(
         token: without a token, the node refuses other nodes, and all changes of members and leader.
         certificates: for TLS. With them, other nodes must have certificates, too.
         allows_plain: whether clients may connect without TLS.
-        authentication, trusts_network: see `actors.logins`.
+        authentication, trusts_network: see `actors.plumbing.logins`.
 
     Raises:
         AddressInUseError: another process listens there.

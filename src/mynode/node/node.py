@@ -14,21 +14,24 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.alarms import Alarms
-from mynode.actors.batcher import BatcherActor
-from mynode.actors.checkpointer import CheckpointerActor
-from mynode.actors.connection import Connection
-from mynode.actors.errand_messages import ErrandRequest, ErrandResponse
-from mynode.actors.errands import ErrandsActor
-from mynode.actors.formats import FormatsActor
-from mynode.actors.health import Health
-from mynode.actors.links import PeerLinks
-from mynode.actors.locks import LocksActor
+from mynode.actors.auxiliary.batcher import BatcherActor
+from mynode.actors.auxiliary.checkpointer import CheckpointerActor
+from mynode.actors.auxiliary.errands import ErrandsActor
+from mynode.actors.auxiliary.formats import FormatsActor
+from mynode.actors.auxiliary.locks import LocksActor
+from mynode.actors.auxiliary.sweeper import SweeperActor
+from mynode.actors.auxiliary.timekeeper import TimekeeperActor
+from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.log_store import LogStoreActor
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.newest_view import NewestView
-from mynode.actors.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
-from mynode.actors.ports import (
+from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.connection import Connection
+from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
+from mynode.actors.plumbing.health import Health
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
+from mynode.actors.plumbing.ports import (
     ClockReading,
     Hello,
     Members,
@@ -41,6 +44,10 @@ from mynode.actors.ports import (
     TraceRequest,
     TraceResponse,
 )
+from mynode.actors.plumbing.short_waits import ShortWaits
+from mynode.actors.plumbing.state_access import ProposalIds, StateAccess
+from mynode.actors.plumbing.ticker import Ticker
+from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import (
     BATCHER_INBOX,
     FRONT_REQUESTS,
@@ -70,15 +77,8 @@ from mynode.actors.protocol import (
 )
 from mynode.actors.raft import RaftActor
 from mynode.actors.rpc_front import RpcFrontActor
-from mynode.actors.short_waits import ShortWaits
 from mynode.actors.sql_session import Services
-from mynode.actors.state_access import ProposalIds, StateAccess
 from mynode.actors.state_machine import StateMachineActor
-from mynode.actors.sweeper import SweeperActor
-from mynode.actors.ticker import Ticker
-from mynode.actors.timekeeper import TimekeeperActor
-from mynode.actors.tracer import Tracer
-from mynode.actors.turns import Turns
 from mynode.base.address import Address
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.errors import (
@@ -140,7 +140,7 @@ class Node:
     Args:
         members: the addresses of a new cluster's first voters, including this node; empty if this node joins a running
             cluster. If the raft log or the checkpoint already has a configuration, that decides who the members are,
-            and `mynode.actors.links` explains what the addresses given here still do.
+            and `mynode.actors.plumbing.links` explains what the addresses given here still do.
         files: the node's open files; the caller closes them.
         checkpoint_entries: a checkpoint begins after this many entries, and this many stay in the log before it.
         timeouts: limits for statements and idle transactions.

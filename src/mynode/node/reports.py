@@ -8,7 +8,7 @@ from typing import Generic, TypeAlias, TypeVar
 import trio
 
 import mynode
-from mynode.actors.ports import Members, MemberStatus, NodeIdentity, NodeStatus, PeerStatus
+from mynode.actors.plumbing.ports import Members, MemberStatus, NodeIdentity, NodeStatus, PeerStatus
 from mynode.actors.protocol import LogStatus
 from mynode.base.address import Address
 from mynode.base.ids import NodeId

@@ -10,10 +10,10 @@ import structlog
 import trio
 from trio_util import wait_any
 
-from mynode.actors.disk_thread import disk_thread
-from mynode.actors.open_session import Timeouts
-from mynode.actors.ports import NodeIdentity, PeerTransport
-from mynode.actors.turns import watch_loop
+from mynode.actors.plumbing.disk_thread import disk_thread
+from mynode.actors.plumbing.open_session import Timeouts
+from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
+from mynode.actors.plumbing.turns import watch_loop
 from mynode.base.access import Access
 from mynode.base.certificates import Certificates
 from mynode.base.cluster_token import TOKEN_FILE, ClusterToken

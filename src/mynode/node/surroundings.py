@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from mynode.actors.log_store import RunBlocking, in_thread
-from mynode.actors.ports import PeerTransport
+from mynode.actors.plumbing.ports import PeerTransport
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ELECTION_TICKS, HEARTBEAT_TICKS, TICK_MS
 from mynode.base.measures import Measures
@@ -57,7 +57,7 @@ class Surroundings:
     memory: ProcessMemory | None = None
     """Measures this process. None turns the memory limit off, for example for a node inside a user's program."""
     is_busy: Callable[[], bool] = lambda: False
-    """Whether the event loop has not served the network for too long; see `actors.turns`."""
+    """Whether the event loop has not served the network for too long; see `actors.plumbing.turns`."""
     run_blocking: RunBlocking = in_thread
     run_log_work: RunBlocking | None = None
     """Replaces `run_blocking` for the raft log."""

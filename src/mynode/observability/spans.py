@@ -17,9 +17,9 @@ from typing import Final, TypeAlias
 import structlog
 import trio
 
-from mynode.actors.mailbox import Inbox
-from mynode.actors.ports import NodeIdentity
-from mynode.actors.tracer import TRACES_KEPT, Tracer
+from mynode.actors.auxiliary.tracer import TRACES_KEPT, Tracer
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.ids import NodeId
 from mynode.base.seldom import Seldom
 from mynode.observability.otlp import ExportError, post

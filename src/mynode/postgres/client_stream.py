@@ -9,7 +9,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.logins import Caller
+from mynode.actors.plumbing.logins import Caller
 from mynode.base.certificates import ServerContext
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant

@@ -6,7 +6,7 @@ import secrets
 from struct import Struct
 from typing import Final
 
-from mynode.actors.logins import Logins
+from mynode.actors.plumbing.logins import Logins
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.scram import BOUND_MECHANISM, MECHANISM, ServerExchange
 from mynode.postgres import replies

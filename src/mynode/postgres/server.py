@@ -11,8 +11,8 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.logins import Logins
-from mynode.actors.ports import SessionPort
+from mynode.actors.plumbing.logins import Logins
+from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.certificates import Certificates
 from mynode.base.errors import (
     MyNodeError,

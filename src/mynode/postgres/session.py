@@ -25,7 +25,7 @@ from typing import Final
 
 import structlog
 
-from mynode.actors.ports import SessionPort
+from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.errors import QueryCanceledError, ShuttingDownError
 from mynode.base.sql_errors import NoActiveTransactionError, SqlError
 from mynode.postgres.long_work import in_turns

@@ -13,7 +13,7 @@ from itertools import islice
 import trio
 from grpclib.server import Stream
 
-from mynode.actors.ports import ClusterPort
+from mynode.actors.plumbing.ports import ClusterPort
 from mynode.backup.extraction import Extraction, KnownRanges
 from mynode.backup.format import Title
 from mynode.base.access import Access

@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 
 from grpclib.server import Stream
 
-from mynode.actors.logins import Caller, Logins
+from mynode.actors.plumbing.logins import Caller, Logins
 from mynode.base.access import read_credentials
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import unreachable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 
-from mynode.actors.ports import NodeStatus
+from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, NotProvenError

@@ -12,7 +12,7 @@ from uuid import UUID
 
 from grpclib.server import Stream
 
-from mynode.actors.ports import ClientConnection
+from mynode.actors.plumbing.ports import ClientConnection
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S, MAX_EXECUTE_BYTES, MAX_PARAMETERS
 from mynode.base.sql_errors import FeatureNotSupportedError, ProgramLimitExceededError

@@ -17,8 +17,8 @@ from grpclib.const import Handler
 from grpclib.exceptions import GRPCError
 from grpclib.server import Stream
 
-from mynode.actors.logins import Logins
-from mynode.actors.ports import NodeIdentity
+from mynode.actors.plumbing.logins import Logins
+from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.base.errors import (
     MyNodeError,

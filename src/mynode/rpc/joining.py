@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import structlog
 
-from mynode.actors.ports import Members, NodeIdentity
+from mynode.actors.plumbing.ports import Members, NodeIdentity
 from mynode.base.access import Access
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgpack
 
-from mynode.actors.ports import Obsolete
+from mynode.actors.plumbing.ports import Obsolete
 
 TAGS: Final = frozenset((64, 65, 66, 67, 69, 70, 71, 72))
 _CLAIM_UNKNOWN: Final = 3

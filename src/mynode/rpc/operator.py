@@ -7,7 +7,7 @@ from typing import Final, assert_never
 
 import trio
 
-from mynode.actors.ports import Members, NodeIdentity, NodeStatus
+from mynode.actors.plumbing.ports import Members, NodeIdentity, NodeStatus
 from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
 from mynode.base.cluster_token import ClusterToken

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 
-from mynode.actors.ports import NodeIdentity, PeerMessage, PeerStream
+from mynode.actors.plumbing.ports import NodeIdentity, PeerMessage, PeerStream
 from mynode.base.access import Access
 from mynode.base.address import Address
 from mynode.base.certificates import Certificates

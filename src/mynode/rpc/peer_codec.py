@@ -9,7 +9,7 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 | 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
 
-`actors.errand_messages` has the tags from 100 on, and `older_peers` the other ones below 79.
+`actors.plumbing.errand_messages` has the tags from 100 on, and `older_peers` the other ones below 79.
 
 Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding checks everything, as in `raft_codec`.
 """
@@ -23,8 +23,8 @@ import msgpack
 import msgspec
 
 from mynode.actors import errand_messages
-from mynode.actors.errand_messages import ErrandMessage
-from mynode.actors.ports import (
+from mynode.actors.plumbing.errand_messages import ErrandMessage
+from mynode.actors.plumbing.ports import (
     ClockReading,
     Obsolete,
     PeerMessage,

@@ -9,8 +9,8 @@ from typing import Final
 import trio
 from grpclib.health.check import ServiceStatus
 
-from mynode.actors.logins import Logins
-from mynode.actors.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
+from mynode.actors.plumbing.logins import Logins
+from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
 from mynode.base.certificates import Certificates
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.limits import MAX_CONNECTIONS

@@ -11,8 +11,8 @@ import trio
 from grpclib.const import Handler
 from grpclib.server import Stream
 
-from mynode.actors.logins import Logins
-from mynode.actors.ports import ClusterPort, Hello, NodeIdentity, PeerPort, Refuse, SessionPort
+from mynode.actors.plumbing.logins import Logins
+from mynode.actors.plumbing.ports import ClusterPort, Hello, NodeIdentity, PeerPort, Refuse, SessionPort
 from mynode.base.address import Address
 from mynode.base.certificates import names_node
 from mynode.base.errors import (

@@ -6,7 +6,7 @@ import asyncio
 
 from grpclib.server import Stream
 
-from mynode.actors.ports import ClientConnection
+from mynode.actors.plumbing.ports import ClientConnection
 from mynode.base.errors import ShuttingDownError
 from mynode.rpc.bridge import in_asyncio, in_trio
 from mynode.rpc.direct import buffer_of, send_nowait

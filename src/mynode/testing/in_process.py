@@ -17,9 +17,9 @@ import trio
 from trio.testing import memory_stream_pair, memory_stream_pump
 from trio_util import move_on_when, wait_any
 
-from mynode.actors.connection import FrontConnection
-from mynode.actors.open_session import DEFAULT_TIMEOUTS, Timeouts
-from mynode.actors.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
+from mynode.actors.plumbing.connection import FrontConnection
+from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
+from mynode.actors.plumbing.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
 from mynode.base.address import Address
 from mynode.base.disk_memory import MemoryDisk, Operation
 from mynode.base.errors import (

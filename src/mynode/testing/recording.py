@@ -19,7 +19,7 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from operator import itemgetter
 
-from mynode.actors.ports import PeerMessage
+from mynode.actors.plumbing.ports import PeerMessage
 from mynode.base.ids import NodeId
 from mynode.raft.effects import RaftStatus
 from mynode.raft.messages import (

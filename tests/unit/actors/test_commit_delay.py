@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from mynode.actors.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay
+from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay
 
 DURATION_MS = 2_000
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from mynode import cli
-from mynode.actors.ports import NodeIdentity
+from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.errors import CorruptionError
 from mynode.base.exit_codes import EXIT_DAMAGED, exit_code
 from mynode.inspect.repair import run_repair

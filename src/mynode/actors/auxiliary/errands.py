@@ -20,7 +20,8 @@ from typing import Any, Final, TypeAlias, assert_never
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.errand_messages import (
+from mynode.actors.auxiliary.numbers import DrawTask, NumbersActor, NumberTask
+from mynode.actors.plumbing.errand_messages import (
     BackendList,
     ErrandMessage,
     ErrandRequest,
@@ -33,11 +34,10 @@ from mynode.actors.errand_messages import (
     SignalBackend,
     Signalled,
 )
-from mynode.actors.links import PeerLinks
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.numbers import DrawTask, NumbersActor, NumberTask
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import LocksMessage, LookAtLocks
-from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId

@@ -10,8 +10,8 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.mailbox import Inbox
-from mynode.actors.ports import PeerMessage, PeerStream, PeerTransport
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.ports import PeerMessage, PeerStream, PeerTransport
 from mynode.actors.protocol import RAFT_RESERVED, LinkBroken, PeerBatch, RaftMessage
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError, WrongIncarnationError

@@ -14,8 +14,8 @@ from typing import Final
 
 import trio
 
-from mynode.actors.mailbox import Reply
-from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.plumbing.mailbox import Reply
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
 from mynode.base.versions import FORMAT

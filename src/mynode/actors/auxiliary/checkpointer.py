@@ -8,7 +8,7 @@ import structlog
 import trio
 
 from mynode.actors.log_store import RunBlocking, in_thread
-from mynode.actors.mailbox import Inbox
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.protocol import (
     BeginCheckpoint,
     CheckpointDone,

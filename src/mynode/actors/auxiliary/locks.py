@@ -10,10 +10,11 @@ from typing import Final, assert_never
 
 import trio
 
-from mynode.actors.alarms import Alarms
-from mynode.actors.errand_messages import NotHere
-from mynode.actors.links import PeerLinks
-from mynode.actors.mailbox import Forwarded, Inbox, Reply
+from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.errand_messages import NotHere
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import (
     RAFT_RESERVED,
     AdmitProposals,
@@ -33,7 +34,6 @@ from mynode.actors.protocol import (
     Unlock,
     WakeUp,
 )
-from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_ADVISORY_LOCKS

@@ -10,10 +10,10 @@ from typing import Final
 
 import structlog
 
-from mynode.actors.connection import Connection
-from mynode.actors.health import Health, Trouble
-from mynode.actors.state_access import StateAccess
-from mynode.actors.turns import SMALL_BYTES, Seat, Turns
+from mynode.actors.plumbing.connection import Connection
+from mynode.actors.plumbing.health import Health, Trouble
+from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.plumbing.turns import SMALL_BYTES, Seat, Turns
 from mynode.base.errors import CorruptionError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S, VIEW_TIMEOUT_S

@@ -10,12 +10,12 @@ from typing import Final, assert_never
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.alarms import Alarms
-from mynode.actors.commit_delay import CommitDelay
-from mynode.actors.links import PeerLinks
-from mynode.actors.mailbox import Inbox, Reply
+from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.commit_delay import CommitDelay
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
-from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS

@@ -8,10 +8,10 @@ from typing import Generic, TypeVar
 
 import trio
 
-from mynode.actors.links import PeerLinks
-from mynode.actors.mailbox import Forwarded, Inbox
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox
+from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs
-from mynode.actors.state_access import StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId, Term
 from mynode.base.invariant import unreachable

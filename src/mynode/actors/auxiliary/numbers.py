@@ -12,9 +12,9 @@ import msgpack
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.errand_messages import Failed, NotHere, Result
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.plumbing.errand_messages import Failed, NotHere, Result
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from mynode.actors.health import Health, Trouble
-from mynode.actors.links import PeerLinks
-from mynode.actors.ports import ClockReading
+from mynode.actors.plumbing.health import Health, Trouble
+from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.ports import ClockReading
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.ids import NodeId
 from mynode.raft.membership import Membership

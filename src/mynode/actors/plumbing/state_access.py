@@ -10,9 +10,9 @@ from typing import Final
 
 import trio
 
-from mynode.actors.alarms import Alarms
-from mynode.actors.mailbox import Inbox, Reply
-from mynode.actors.newest_view import NewestView
+from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import (
     RAFT_RESERVED,
     AbandonProposal,

@@ -18,7 +18,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from mynode.actors.ports import PeerMessage, TraceMessage, TraceRequest, TraceResponse
+from mynode.actors.plumbing.ports import PeerMessage, TraceMessage, TraceRequest, TraceResponse
 from mynode.base.ids import TRACED, NodeId, ProposalId
 from mynode.raft.membership import Membership
 from mynode.raft.messages import Entry

@@ -29,7 +29,7 @@ from typing import Any, Final, Literal, TypeAlias
 import structlog
 import trio
 
-from mynode.actors.ports import SessionPort
+from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.certificates import user_of
 from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError

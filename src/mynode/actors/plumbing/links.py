@@ -22,9 +22,9 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.mailbox import Inbox
-from mynode.actors.peer_link import PeerLinkActor
-from mynode.actors.ports import PeerTransport, SentMessages
+from mynode.actors.auxiliary.peer_link import PeerLinkActor
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.ports import PeerTransport, SentMessages
 from mynode.actors.protocol import PeerBatch, RaftMessage
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol, TypeAlias
 
-from mynode.actors.errand_messages import ErrandMessage
+from mynode.actors.plumbing.errand_messages import ErrandMessage
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
@@ -154,7 +154,7 @@ class NodeStatus(Frozen):
     disk_full: bool = False
     """The node accepts no writes until there is space. Reads work if they need nothing newer than the node has."""
     troubles: tuple[str, ...] = ()
-    """A sentence for each problem of the node; see `actors.health`."""
+    """A sentence for each problem of the node; see `actors.plumbing.health`."""
     durable_index: LogIndex = 0
     """The newest log entry that is safe on the node's disk."""
 
@@ -240,7 +240,7 @@ class Obsolete(Frozen):
 
 
 class TraceRequest(Frozen):
-    """Asks what the receiver has noted about these traced proposals; see `actors.tracer`."""
+    """Asks what the receiver has noted about these traced proposals; see `actors.auxiliary.tracer`."""
 
     proposals: tuple[ProposalId, ...]
 

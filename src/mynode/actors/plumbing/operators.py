@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.actors.mailbox import Reply
+from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.protocol import ChangeAsk, TransferAsk
 from mynode.base.errors import MyNodeError, NotLeaderError, NotYetError, OperationRefusedError
 from mynode.base.ids import NodeId, ProposalId
