@@ -45,7 +45,7 @@ services:
     command:
       - |
         from pathlib import Path
-        from mynode.base.cluster_token import ClusterToken
+        from mynode.base.security.cluster_token import ClusterToken
         ClusterToken.make(Path("/etc/mynode/cluster-token"))
     volumes: ["token:/etc/mynode"]
   node1:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 import time
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.machine.commands import TransactionCommand, decode_command, encode_command
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Committed

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import TypeVar
 
 from mynode.base.disk import Disk
-from mynode.base.disk_memory import MemoryDisk
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.real import RealDisk
 from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry, EntryKind
 from mynode.storage.raft_log import RaftLog

@@ -21,7 +21,7 @@ from itertools import cycle, islice
 from pathlib import Path
 from typing import Final, Protocol
 
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.limits import MIB, PAGE_CACHE_BYTES
 from mynode.storage.pages import PageEngine
 

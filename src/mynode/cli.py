@@ -10,8 +10,8 @@ from contextlib import suppress
 
 from mynode import servers
 from mynode.base.errors import InvariantViolation, MyNodeError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
-from mynode.base.standard_streams import flush_streams, prepare_streams
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
+from mynode.base.process.standard_streams import flush_streams, prepare_streams
 
 
 def main() -> None:

@@ -49,7 +49,7 @@ from mynode.base import limits
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
-from mynode.base.process_memory import available_bytes
+from mynode.base.process.memory import available_bytes
 
 LogLevel: TypeAlias = Literal["debug", "info", "warning", "error"]
 LogFormat: TypeAlias = Literal["auto", "console", "logfmt", "json"]

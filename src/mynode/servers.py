@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from mynode.base.imports import hidden
+from mynode.base.process.imports import hidden
 
 if TYPE_CHECKING:
     from mynode.base.address import Address

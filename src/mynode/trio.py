@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from mynode.base.access import parse_target
 from mynode.base.errors import ConfigError
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
+from mynode.base.security.access import parse_target
 from mynode.client.client import Client, open_client
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
 from mynode.client.session import Session
@@ -33,7 +33,7 @@ def connect(
     """Open a client for the block.
 
     Args:
-        target: the nodes as `host:port,host:port`, with options as in `mynode.base.access`; or `file:DIR` for a node in
+        target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for a node in
             this process with its data in DIR.
         timeout: seconds for a statement, including all attempts, if the call gives none.
         spread: `one_node` sends all statements to one working node; `round_robin` spreads sessions over all nodes.

@@ -10,7 +10,7 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.base.cluster_token import TOKEN_FILE
+from mynode.base.security.cluster_token import TOKEN_FILE
 from mynode.testing.cluster import RealCluster
 from tests.support.forked_nodes import real_cluster, run_mynode, until_answers
 from tests.support.load import load

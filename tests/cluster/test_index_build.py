@@ -10,7 +10,7 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import MyNodeError
 from mynode.client.client import Client
 from mynode.inspect.check import check_disk

@@ -9,8 +9,8 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.base.cluster_token import TOKEN_FILE
-from mynode.base.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
+from mynode.base.process.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
+from mynode.base.security.cluster_token import TOKEN_FILE
 from mynode.cluster.survey import wait_for_leader
 from mynode.testing.cluster import RealCluster
 from tests.support.examples import IS_SOAK

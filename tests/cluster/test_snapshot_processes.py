@@ -9,9 +9,9 @@ import trio
 
 import mynode
 import mynode.trio
-from mynode.base.disk_real import RealDisk
-from mynode.base.exit_codes import EXIT_DONE
+from mynode.base.disk.real import RealDisk
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.client import Client
 from mynode.inspect.check import run_check
 from mynode.storage.incoming_snapshot import is_part

@@ -14,8 +14,8 @@ from mynode.actors.auxiliary.peer_link import LAST_RETRY_S
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
-from mynode.base.exit_codes import EXIT_DAMAGED
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DAMAGED
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.call import open_call
 from mynode.rpc.generated.mynode import v1

@@ -13,7 +13,7 @@ from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import RAFT_INBOX, STATE_INBOX, ApplyEntries, RaftMessage, StateMessage
 from mynode.actors.state_machine import StateMachineActor
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskError, OutcomeUnknownError
 from mynode.machine.commands import TransactionCommand, encode_command
 from mynode.machine.machine import Machine

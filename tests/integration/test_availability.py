@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.base.disk_memory import Operation
+from mynode.base.disk.memory import Operation
 from mynode.base.errors import DiskFullError, MyNodeError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client, open_client

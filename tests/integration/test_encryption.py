@@ -17,10 +17,10 @@ import pytest
 import trio
 
 from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.base.access import Access, parse_target
 from mynode.base.address import Address
-from mynode.base.certificates import Certificates
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError
+from mynode.base.security.access import Access, parse_target
+from mynode.base.security.certificates import Certificates
 from mynode.cluster.certificates import create_ca, create_client, create_node
 from mynode.config import NodeConfig
 from mynode.embedded import open_embedded

@@ -19,8 +19,8 @@ import pytest
 import mynode
 import mynode.trio
 from mynode import dbapi
-from mynode.base.disk_real import RealDisk
-from mynode.base.forks import keep_from_children
+from mynode.base.disk.real import RealDisk
+from mynode.base.process.forks import keep_from_children
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded, use of fork:DeprecationWarning")
 

@@ -10,7 +10,7 @@ from structlog.testing import CapturingLogger
 from trio.testing import MockClock
 
 from mynode.actors import checkpointer, log_store
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskFullError, OutcomeUnknownError
 from mynode.client.client import open_client
 from mynode.testing.in_process import InProcessCluster, SqlClient

@@ -22,7 +22,7 @@ from mynode.actors.protocol import (
     StateMessage,
 )
 from mynode.actors.state_machine import StateMachineActor
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import OutcomeUnknownError
 from mynode.base.limits import APPLY_STEP_WRITES
 from mynode.machine.commands import TransactionCommand, encode_command

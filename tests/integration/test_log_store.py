@@ -10,7 +10,7 @@ from mynode.actors import log_store
 from mynode.actors.log_store import LogStoreActor, inline
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.protocol import LOG_INBOX, RAFT_INBOX, CutLog, LogMessage, RaftMessage
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.raft.events import Compacted
 from mynode.storage.raft_log import RaftLog
 from tests.support.raft_log import make_entries, persist

@@ -20,11 +20,11 @@ from structlog.testing import capture_logs
 from mynode.actors import logins
 from mynode.actors.plumbing.logins import Authentication, Caller
 from mynode.actors.rpc_front import no_roles
-from mynode.base.access import parse_target
 from mynode.base.address import Address
-from mynode.base.certificates import Certificates
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
-from mynode.base.scram import Verifier
+from mynode.base.security.access import parse_target
+from mynode.base.security.certificates import Certificates
+from mynode.base.security.scram import Verifier
 from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectError
 from mynode.cluster.certificates import create_ca, create_client, create_node
 from mynode.embedded import EmbeddedTransport, open_embedded

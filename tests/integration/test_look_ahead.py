@@ -25,7 +25,7 @@ from mynode.actors.protocol import (
     StateMessage,
 )
 from mynode.actors.raft import RaftActor
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.limits import MAX_LOAD_BYTES, MAX_UNAPPLIED_BYTES, MIB, TICK_MS
 from mynode.mvcc.view import ReadView
 from mynode.raft.config import RaftConfig, Restored

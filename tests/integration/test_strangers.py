@@ -15,8 +15,8 @@ from grpclib.server import Server, Stream
 
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.address import Address
-from mynode.base.cluster_token import PROOF, ClusterToken, Greeting
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError
+from mynode.base.security.cluster_token import PROOF, ClusterToken, Greeting
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.raft.messages import TimeoutNow
 from mynode.rpc import guard, http2

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskFullError
 from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.pages.checkpoint import PageCheckpoint

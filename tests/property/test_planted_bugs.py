@@ -24,7 +24,7 @@ from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
-from mynode.base.disk_memory import MemoryFile
+from mynode.base.disk.memory import MemoryFile
 from mynode.client.link import Link
 from mynode.client.retry import RetryState
 from mynode.client.session import Session

@@ -7,7 +7,7 @@ from contextlib import suppress
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from mynode.base.disk_memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import DiskError, DiskFullError
 from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry, EntryKind

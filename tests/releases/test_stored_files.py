@@ -11,7 +11,7 @@ import pytest
 import trio
 
 import mynode
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DiskError
 from mynode.cluster.restore import restore
 from mynode.inspect.check import run_check

@@ -29,8 +29,8 @@ from google.protobuf.message import Message
 from mynode.actors.plumbing.logins import Authentication
 from mynode.actors.plumbing.ports import NodeIdentity, SessionPort
 from mynode.base.address import Address
-from mynode.base.certificates import Certificates
-from mynode.base.cluster_token import ClusterToken
+from mynode.base.security.certificates import Certificates
+from mynode.base.security.cluster_token import ClusterToken
 from tests.support.ports import ScriptedNode
 
 IDENTITY: Final = NodeIdentity("test", 2)
@@ -115,7 +115,7 @@ class IndependentClient:
     def proven(self, name: str, request: Message, *, token: bytes = TOKEN_BYTES, timeout: float = 10) -> Any:
         """The method of `ClusterService` with a proof for this request; raises `grpc.RpcError`.
 
-        As anyone would write it who has only read the table in `mynode.base.cluster_token`.
+        As anyone would write it who has only read the table in `mynode.base.security.cluster_token`.
         """
         asked = os.urandom(32)
         said = self.method("ClusterService", "Greet")(make("GreetRequest", asked=asked), timeout=timeout)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 
 from mynode.base.disk import Disk
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.pages.check import check_pages
 from mynode.storage.pages.engine import PageEngine

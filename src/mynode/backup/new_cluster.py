@@ -19,9 +19,8 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final
 
-from mynode.base import durable
-from mynode.base.disk import Disk
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk import Disk, durable
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DataDirectoryError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MIB

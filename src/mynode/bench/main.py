@@ -11,8 +11,8 @@ from typing import TextIO
 import trio
 
 from mynode.base.errors import ConfigError, ConnectionFailedError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.base.frozen import Frozen
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.bench.runner import Runner, Tally
 from mynode.bench.shared_rows import IncrementWorkload, TransferWorkload
 from mynode.bench.workload import ReadWorkload, Workload, WriteWorkload

@@ -16,7 +16,7 @@ from typing import Final, Generic, TypeVar, cast
 import trio
 
 from mynode.base.errors import ClientClosedError, InvariantViolation, MyNodeError
-from mynode.base.forks import Owner
+from mynode.base.process.forks import Owner
 from mynode.client.client import Client
 from mynode.client.parameters import Call, checked
 from mynode.client.repetition import Repetition

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 
-from mynode.base.access import Access, Target
 from mynode.base.address import Address
+from mynode.base.security.access import Access, Target
 from mynode.client.transport import Transport
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.channel import GrpcTransport

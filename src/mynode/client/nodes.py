@@ -11,8 +11,8 @@ import trio
 
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.base.errors import ClientClosedError, ConfigError, ConnectionFailedError, MyNodeError, NotProvenError
-from mynode.base.forks import Owner
 from mynode.base.ids import Version
+from mynode.base.process.forks import Owner
 from mynode.client.link import Link
 from mynode.client.options import ClientOptions
 from mynode.client.status import StatusReport

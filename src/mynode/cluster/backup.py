@@ -15,12 +15,12 @@ import trio
 
 from mynode.backup.chain import known_ranges
 from mynode.backup.format import FORMAT, MAGIC, End, Records, Title, Unchanged, decode_block, encode_block, read_blocks
-from mynode.base import durable
-from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
+from mynode.base.disk import durable
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError
-from mynode.base.exit_codes import EXIT_DONE
+from mynode.base.process.exit_codes import EXIT_DONE
+from mynode.base.security.access import Access, Target, parse_target
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.cluster.operations import token_for
 from mynode.cluster.progress import Progress
 from mynode.rpc.backup import IncomingBackup, open_backup

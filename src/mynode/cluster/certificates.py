@@ -1,6 +1,6 @@
 """`mynode certs`: creates a CA, and certificates for nodes and clients.
 
-`mynode.base.certificates` describes what the certificates contain.
+`mynode.base.security.certificates` describes what the certificates contain.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 
-from mynode.base import durable
-from mynode.base.certificates import name_of_node
+from mynode.base.disk import durable
 from mynode.base.errors import ConfigError
-from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DONE
+from mynode.base.security.certificates import name_of_node
 
 CA_YEARS: Final = 10
 _CA: Final = "ca"

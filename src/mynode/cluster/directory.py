@@ -20,12 +20,13 @@ import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
-from mynode.base import durable, limits
+from mynode.base import limits
 from mynode.base.address import Address
-from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
+from mynode.base.disk import durable
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
+from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE, UNFINISHED
 
 

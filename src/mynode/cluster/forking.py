@@ -18,7 +18,7 @@ from typing import NoReturn
 import trio
 from setproctitle import setproctitle
 
-from mynode.base.exit_codes import EXIT_FAILED
+from mynode.base.process.exit_codes import EXIT_FAILED
 from mynode.cluster.node_process import collect_garbage_seldom
 
 

@@ -16,8 +16,8 @@ import trio
 from trio_util import move_on_when
 
 from mynode.base.errors import ConfigError, OtherVersionError
-from mynode.base.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.faults import Faults
 from mynode.cluster.forking import ForkedNode

@@ -12,9 +12,7 @@ from typing import Final
 import trio
 
 from mynode.actors.plumbing.ports import Members, MemberStatus, NodeIdentity
-from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import (
     ConfigError,
     ConnectionFailedError,
@@ -23,8 +21,10 @@ from mynode.base.errors import (
     OperationRefusedError,
     OutcomeUnknownError,
 )
-from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DONE
+from mynode.base.security.access import Access, Target, parse_target
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.cluster.operations import ask_leader, token_for
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.bridge import open_bridge

@@ -12,7 +12,7 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.base.limits import SWITCH_INTERVAL_S
-from mynode.base.open_files import allow_many_files
+from mynode.base.process.open_files import allow_many_files
 from mynode.config import NodeConfig
 from mynode.node import run_node
 from mynode.node.faults import Breaker, NodeFaults

@@ -10,9 +10,7 @@ from typing import Any, Final, TypeVar
 import trio
 
 from mynode.actors.plumbing.ports import NodeStatus
-from mynode.base.access import Access, Target, parse_target
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import (
     ConnectionFailedError,
     MyNodeError,
@@ -21,8 +19,10 @@ from mynode.base.errors import (
     NotLeaderError,
     ShuttingDownError,
 )
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
+from mynode.base.security.access import Access, Target, parse_target
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_status, ask_transfer
 

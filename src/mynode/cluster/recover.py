@@ -24,12 +24,12 @@ import trio
 
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.address import Address
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import ConfigError, MyNodeError, OperationRefusedError
-from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.base.limits import MAX_LOAD_BYTES
+from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.cluster.restore import make_cluster
 from mynode.machine.machine import Machine
 from mynode.node.files import NodeFiles, open_files

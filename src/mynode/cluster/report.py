@@ -15,9 +15,9 @@ from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 
-from mynode.base.access import Access, parse_target
 from mynode.base.address import Address
-from mynode.base.exit_codes import EXIT_DONE, EXIT_UNREACHABLE
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_UNREACHABLE
+from mynode.base.security.access import Access, parse_target
 
 Report: TypeAlias = dict[str, Any]
 """`NodeStatus.fields()` with the node's `address`; only `address` and `error` if the node does not answer."""

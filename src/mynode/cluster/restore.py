@@ -12,8 +12,8 @@ from mynode.backup.chain import open_backups
 from mynode.backup.format import Title
 from mynode.backup.new_cluster import make_nodes, new_directory
 from mynode.base.errors import ConfigError
-from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.ids import Version
+from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.base.sql_errors import SqlError
 from mynode.cluster.directory import local_members, write_cluster_file
 from mynode.cluster.progress import Progress

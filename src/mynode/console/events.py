@@ -19,10 +19,10 @@ from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from mynode.actors.plumbing.ports import NodeStatus
-from mynode.base.access import Target
 from mynode.base.address import Address
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
+from mynode.base.security.access import Target
 from mynode.rpc.watch import NodeReport, Reports, open_reports
 
 Emit: TypeAlias = Callable[[str, object], Awaitable[None]]

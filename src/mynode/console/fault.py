@@ -11,7 +11,7 @@ from typing import Final
 
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError
-from mynode.base.exit_codes import EXIT_DONE
+from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.cluster.faults import Fault
 
 

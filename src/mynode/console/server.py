@@ -36,12 +36,12 @@ from starlette.responses import FileResponse, JSONResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
-from mynode.base.access import parse_target
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
+from mynode.base.security.access import parse_target
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.client.client import Client
 from mynode.cluster.directory import ClusterPlan, check_addresses_free
 from mynode.cluster.faults import Fault, Faults

@@ -20,9 +20,9 @@ import trio
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import ClusterPort
-from mynode.base.access import read_credentials
 from mynode.base.errors import LoadError, MyNodeError, NotProvenError
-from mynode.base.imports import late_import
+from mynode.base.process.imports import late_import
+from mynode.base.security.access import read_credentials
 from mynode.postgres.client_stream import ClientStream
 
 REQUEST_TIMEOUT_S: Final = 10.0

@@ -32,12 +32,12 @@ import trio
 from mynode.actors.plumbing.logins import Authentication, Logins
 from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
 from mynode.base.address import Address
-from mynode.base.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import AddressNotYetFreeError, ConfigError
-from mynode.base.forks import keep_from_children
 from mynode.base.limits import MAX_UNKNOWN_CONNECTIONS
-from mynode.base.open_files import connections_per_protocol
+from mynode.base.process.forks import keep_from_children
+from mynode.base.process.open_files import connections_per_protocol
+from mynode.base.security.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.front.client_hello import MAX_HELLO_BYTES, offered_protocols
 from mynode.front.http import serve_http
 from mynode.postgres.client_stream import ClientStream, encrypted

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from mynode.base.disk import Disk
 from mynode.base.errors import CorruptionError, OtherVersionError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.base.limits import KIB, MIB
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.inspect.directories import data_directories
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_check import check_indexes

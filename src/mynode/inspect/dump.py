@@ -11,7 +11,7 @@ from typing import assert_never
 
 from mynode.base.disk import Disk
 from mynode.base.errors import CorruptionError, ProtocolViolationError
-from mynode.base.exit_codes import EXIT_DONE
+from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.inspect.directories import data_directories
 from mynode.machine.commands import (
     BatchCommand,

@@ -13,7 +13,7 @@ from contextlib import closing
 from pathlib import Path
 
 from mynode.base.errors import CorruptionError, DataDirectoryError, OtherVersionError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.inspect.check import DirectoryCheck, check_disk
 from mynode.storage.data_directory import IDENTITY_FILE, DataDirectory
 from mynode.storage.pages.format import FILE_NAME

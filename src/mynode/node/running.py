@@ -14,13 +14,13 @@ from mynode.actors.plumbing.disk_thread import disk_thread
 from mynode.actors.plumbing.open_session import Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
 from mynode.actors.plumbing.turns import watch_loop
-from mynode.base.access import Access
-from mynode.base.certificates import Certificates
-from mynode.base.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
 from mynode.base.limits import DECODED_ROWS_BYTES, PAGE_CACHE_BYTES
 from mynode.base.measures import Measures
-from mynode.base.process_memory import process_memory
+from mynode.base.process.memory import process_memory
+from mynode.base.security.access import Access
+from mynode.base.security.certificates import Certificates
+from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.config import NodeConfig
 from mynode.front.port import serve
 from mynode.node.faults import BreakableTransport, Breaker

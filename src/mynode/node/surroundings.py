@@ -16,7 +16,7 @@ from mynode.actors.plumbing.ports import PeerTransport
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ELECTION_TICKS, HEARTBEAT_TICKS, TICK_MS
 from mynode.base.measures import Measures
-from mynode.base.process_memory import ProcessMemory
+from mynode.base.process.memory import ProcessMemory
 
 _MONOTONIC: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """A clock that also runs while the machine is suspended: CLOCK_BOOTTIME on Linux, CLOCK_MONOTONIC on macOS."""

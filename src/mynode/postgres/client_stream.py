@@ -10,9 +10,9 @@ from typing import Final
 import trio
 
 from mynode.actors.plumbing.logins import Caller
-from mynode.base.certificates import ServerContext
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
+from mynode.base.security.certificates import ServerContext
 from mynode.postgres.exchange import RECEIVE_BYTES
 
 GOODBYE_TIMEOUT_S: Final = 0.5

@@ -1,4 +1,4 @@
-"""Logs a PostgreSQL client in: by its certificate, by SCRAM-SHA-256 (see `base.scram`), or on trust."""
+"""Logs a PostgreSQL client in: by its certificate, by SCRAM-SHA-256 (see `base.security.scram`), or on trust."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Final
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.scram import BOUND_MECHANISM, MECHANISM, ServerExchange
+from mynode.base.security.scram import BOUND_MECHANISM, MECHANISM, ServerExchange
 from mynode.postgres import replies
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.requests import Password, RequestReader

@@ -13,7 +13,6 @@ import trio
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import SessionPort
-from mynode.base.certificates import Certificates
 from mynode.base.errors import (
     MyNodeError,
     NodeBusyError,
@@ -23,6 +22,7 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.base.limits import MAX_CONNECTIONS, MAX_KEPT_BYTES
+from mynode.base.security.certificates import Certificates
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidCatalogNameError,

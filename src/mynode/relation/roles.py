@@ -104,7 +104,7 @@ class Role:
     """A role.
 
     Attributes:
-        password: a verifier; see `base.scram`.
+        password: a verifier; see `base.security.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
         defaults: set by ALTER DEFAULT PRIVILEGES in an older release.

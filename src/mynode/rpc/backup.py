@@ -16,11 +16,11 @@ from grpclib.server import Stream
 from mynode.actors.plumbing.ports import ClusterPort
 from mynode.backup.extraction import Extraction, KnownRanges
 from mynode.backup.format import Title
-from mynode.base.access import Access
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConfigError, ProtocolViolationError
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
+from mynode.base.security.access import Access
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.bridge import in_asyncio
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import BackupPart, BackupRequest

@@ -16,13 +16,13 @@ from grpclib.exceptions import GRPCError, StreamTerminatedError
 from h2.exceptions import H2Error
 
 from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
-from mynode.base.certificates import name_of_node
-from mynode.base.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
+from mynode.base.security.access import PLAIN, Access
+from mynode.base.security.certificates import name_of_node
+from mynode.base.security.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.rpc.bridge import Crossing, as_asyncio, await_in_asyncio, in_asyncio
 from mynode.rpc.direct import buffer_of, send_nowait
 from mynode.rpc.errors import error_of
@@ -117,7 +117,7 @@ async def _ask(
 
 
 async def greet(channel: BoundedChannel, address: Address, token: ClusterToken) -> Greeting:
-    """Have the node at `address` prove that it has the token; see `mynode.base.cluster_token`.
+    """Have the node at `address` prove that it has the token; see `mynode.base.security.cluster_token`.
 
     Raises:
         ConnectionFailedError: no node answers there.

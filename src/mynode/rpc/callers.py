@@ -11,9 +11,9 @@ from typing import Final, TypeVar
 from grpclib.server import Stream
 
 from mynode.actors.plumbing.logins import Caller, Logins
-from mynode.base.access import read_credentials
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import unreachable
+from mynode.base.security.access import read_credentials
 from mynode.rpc.bridge import in_trio
 from mynode.rpc.http2 import BoundedStream
 from mynode.rpc.internals import socket_names, stream_of

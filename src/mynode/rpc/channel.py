@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from contextlib import AsyncExitStack
 
 from mynode.actors.plumbing.ports import NodeStatus
-from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, NotProvenError
+from mynode.base.security.access import PLAIN, Access
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.methods import SESSION

@@ -1,4 +1,4 @@
-"""The node's side of `mynode.base.cluster_token`: checks the proofs of calls that need one.
+"""The node's side of `mynode.base.security.cluster_token`: checks the proofs of calls that need one.
 
 Calls of operators need either such a proof, or the login of a member of the role `mynode_operator`.
 
@@ -19,7 +19,6 @@ from grpclib.server import Stream
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.base.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.base.errors import (
     MyNodeError,
     NodeBusyError,
@@ -28,6 +27,7 @@ from mynode.base.errors import (
     WrongIncarnationError,
 )
 from mynode.base.limits import FIRST_MESSAGE_TIMEOUT_S, MAX_CONNECTIONS, MAX_FIRST_MESSAGE_BYTES
+from mynode.base.security.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.base.seldom import Seldom
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.rpc.callers import bounded, check_operator, has_login

@@ -28,8 +28,6 @@ from h2.events import ConnectionTerminated, Event, StreamReset
 from h2.exceptions import ProtocolError
 from h2.settings import SettingCodes
 
-from mynode.base.cluster_token import Greeting
-from mynode.base.forks import keep_from_children
 from mynode.base.limits import (
     FIRST_MESSAGE_TIMEOUT_S,
     KEEPALIVE_S,
@@ -41,6 +39,8 @@ from mynode.base.limits import (
     MEMBER_CONNECTIONS,
     MIB,
 )
+from mynode.base.process.forks import keep_from_children
+from mynode.base.security.cluster_token import Greeting
 from mynode.base.seldom import Seldom
 from mynode.rpc.bridge import as_asyncio
 from mynode.rpc.direct import DirectBuffer, buffer_of, check_size, receive_plain_frames

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 import structlog
 
 from mynode.actors.plumbing.ports import Members, NodeIdentity
-from mynode.base.access import Access
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConfigError, MyNodeError, NodeRefusedError
+from mynode.base.security.access import Access
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.operator import ask_members
 
 log = structlog.get_logger(__name__)

@@ -8,11 +8,11 @@ from typing import Final, assert_never
 import trio
 
 from mynode.actors.plumbing.ports import Members, NodeIdentity, NodeStatus
-from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId
+from mynode.base.security.access import PLAIN, Access
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.call import ask, greet, open_channel
 from mynode.rpc.generated.mynode.v1 import (

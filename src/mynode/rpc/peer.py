@@ -6,13 +6,13 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from mynode.actors.plumbing.ports import NodeIdentity, PeerMessage, PeerStream
-from mynode.base.access import Access
 from mynode.base.address import Address
-from mynode.base.certificates import Certificates
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import NodeRefusedError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId
 from mynode.base.measures import Measures
+from mynode.base.security.access import Access
+from mynode.base.security.certificates import Certificates
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.base.versions import FORMAT
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import PeerFrame, StreamResponse

@@ -11,9 +11,9 @@ from grpclib.health.check import ServiceStatus
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
-from mynode.base.certificates import Certificates
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.limits import MAX_CONNECTIONS
+from mynode.base.security.certificates import Certificates
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.bridge import await_in_asyncio
 from mynode.rpc.guard import Guard
 from mynode.rpc.http2 import BoundedServer

@@ -14,7 +14,6 @@ from grpclib.server import Stream
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import ClusterPort, Hello, NodeIdentity, PeerPort, Refuse, SessionPort
 from mynode.base.address import Address
-from mynode.base.certificates import names_node
 from mynode.base.errors import (
     ConfigError,
     NotProvenError,
@@ -23,6 +22,7 @@ from mynode.base.errors import (
     WrongIncarnationError,
 )
 from mynode.base.limits import MAX_NODE_ID
+from mynode.base.security.certificates import names_node
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.backup import send_backup
 from mynode.rpc.bridge import in_trio

@@ -13,7 +13,7 @@ from grpclib.health.check import ServiceStatus
 from grpclib.server import Stream
 
 from mynode.base.errors import LoadError
-from mynode.base.imports import late_import
+from mynode.base.process.imports import late_import
 from mynode.rpc.bridge import in_trio
 from mynode.rpc.generated.descriptors import FILES
 from mynode.rpc.internals import Servable, set_message_types

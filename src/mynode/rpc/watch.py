@@ -16,10 +16,10 @@ import trio
 from grpclib.server import Stream
 
 from mynode.actors.plumbing.ports import ClusterPort, NodeStatus, SentMessages
-from mynode.base.access import PLAIN, Access
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.measures import Measures
+from mynode.base.security.access import PLAIN, Access
 from mynode.raft.effects import Role
 from mynode.rpc.bridge import in_asyncio
 from mynode.rpc.call import StreamCall, open_call

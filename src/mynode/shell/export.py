@@ -20,12 +20,12 @@ from typing import BinaryIO, Final, Literal
 
 import trio
 
-from mynode.base import durable
+from mynode.base.disk import durable
 from mynode.base.errors import ConfigError
-from mynode.base.exit_codes import EXIT_DONE
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import MIB
+from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.parameters import checked
 from mynode.client.session import Session
 from mynode.client.statement import Limit

@@ -9,8 +9,8 @@ import sys
 import trio
 
 from mynode.base.errors import ConfigError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_INTERRUPTED, exit_code
 from mynode.base.frozen import Frozen
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_INTERRUPTED, exit_code
 from mynode.observability.logging import log_warnings_only
 from mynode.relation.catalog import FIRST_NAME
 from mynode.shell.formats import Format

@@ -15,7 +15,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from mynode.base.standard_streams import ESCAPES
+from mynode.base.process.standard_streams import ESCAPES
 from mynode.client.result import Result
 from mynode.session.api import Value
 from mynode.shell.formats import is_number

@@ -26,9 +26,8 @@ from typing import Final
 
 import google_crc32c
 
-from mynode.base import durable
-from mynode.base.disk import Disk
-from mynode.base.disk_real import RealDisk, RealFile
+from mynode.base.disk import Disk, durable
+from mynode.base.disk.real import RealDisk, RealFile
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId

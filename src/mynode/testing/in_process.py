@@ -21,7 +21,7 @@ from mynode.actors.plumbing.connection import FrontConnection
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.actors.plumbing.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
 from mynode.base.address import Address
-from mynode.base.disk_memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import (
     ConnectionFailedError,
     DiskError,
@@ -33,7 +33,7 @@ from mynode.base.errors import (
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId
 from mynode.base.limits import CHECKPOINT_ENTRIES, MAX_CLOCK_DRIFT_PERCENT, SEGMENT_BYTES
-from mynode.base.process_memory import ProcessMemory
+from mynode.base.process.memory import ProcessMemory
 from mynode.client.transport import Transport
 from mynode.node import Node, NodeFiles, Surroundings, Timing
 from mynode.postgres.server import PostgresServer

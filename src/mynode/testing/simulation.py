@@ -32,10 +32,10 @@ import trio._core._run as trio_run
 from trio.testing import MockClock
 
 from mynode.base.errors import DiskFullError, NoQuorumError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term, Version
 from mynode.base.pausing import counted_turns
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.mvcc.view import ReadView

@@ -18,8 +18,8 @@ import trio
 
 from mynode import __version__
 from mynode.base.errors import ConfigError
-from mynode.base.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.base.ids import NodeId
+from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.cluster.directory import ClusterPlan, write_joining_config, write_node_configs
 from mynode.cluster.faults import Action, Fault, Faults
 from mynode.cluster.launcher import Launcher, node_command

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mynode.base.limits import KIB, MIB
-from mynode.base.process_memory import process_memory
+from mynode.base.process.memory import process_memory
 
 memory = process_memory()
 assert memory is not None

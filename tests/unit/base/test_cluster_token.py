@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base.cluster_token import ClusterToken, Greeting
 from mynode.base.errors import ConfigError, NotProvenError
+from mynode.base.security.cluster_token import ClusterToken, Greeting
 
 TOKEN = ClusterToken(b"s" * 32)
 GREETING = Greeting(b"a" * 32, b"b" * 32, "test", 1)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.base.disk_memory import SECTOR_BYTES, MemoryDisk, Operation
+from mynode.base.disk.memory import SECTOR_BYTES, MemoryDisk, Operation
 from mynode.base.errors import DiskError, DiskFullError
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from mynode.base.disk import Disk, read_fully, write_fully
-from mynode.base.disk_memory import MemoryDisk
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DiskError, DiskFullError
 
 

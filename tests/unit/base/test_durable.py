@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base import durable
+from mynode.base.disk import durable
 
 
 def test_content_is_synced_before_it_gets_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,7 +7,7 @@ import resource
 import pytest
 
 from mynode.base.limits import MAX_CONNECTIONS
-from mynode.base.open_files import allow_many_files, connections_per_protocol
+from mynode.base.process.open_files import allow_many_files, connections_per_protocol
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mynode.base.limits import KIB
-from mynode.base.process_memory import available_bytes, process_memory
+from mynode.base.process.memory import available_bytes, process_memory
 
 
 def system(root: Path, files: dict[str, str]) -> Path:

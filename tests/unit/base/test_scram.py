@@ -10,7 +10,7 @@ from typing import Final
 import pytest
 
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.scram import ServerExchange, Verifier
+from mynode.base.security.scram import ServerExchange, Verifier
 
 SALT: Final = b64decode("W22ZaJ0SNY7soEsUEjb6gQ==")
 NONCE: Final = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"

@@ -9,7 +9,7 @@ from typing import Any, Literal, get_args, get_origin, get_type_hints
 
 import typer
 
-from mynode.base import exit_codes
+from mynode.base.process import exit_codes
 from mynode.commands import app
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "commands.md"

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import ConfigError
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.config import NodeConfig
 from mynode.node.running import find_token
 

@@ -10,7 +10,7 @@ import pytest
 from mynode import cli
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.errors import CorruptionError
-from mynode.base.exit_codes import EXIT_DAMAGED, exit_code
+from mynode.base.process.exit_codes import EXIT_DAMAGED, exit_code
 from mynode.inspect.repair import run_repair
 from mynode.node import open_files
 from mynode.storage.data_directory import DataDirectory

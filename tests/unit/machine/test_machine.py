@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgpack
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import InvariantViolation, OutcomeUnknownError, ProgramTooOldError
 from mynode.base.limits import APPLY_STEP_WRITES, MAX_RETENTION_ENTRIES
 from mynode.machine.commands import (

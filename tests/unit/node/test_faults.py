@@ -12,7 +12,7 @@ from trio.testing import MockClock
 
 from mynode.actors.plumbing.ports import ClockReading, PeerMessage
 from mynode.base.address import Address
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import ConfigError, ConnectionFailedError, DiskFullError
 from mynode.node.faults import BreakableTransport, Breaker, NodeFaults
 

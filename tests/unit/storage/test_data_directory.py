@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
 from mynode.storage.data_directory import IDENTITY_FILE, DataDirectory, Identity, claim, ever_uses_leases, read_identity
 from mynode.storage.raft_log import RaftLog

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import CorruptionError, DiskError, DiskFullError
 from mynode.base.limits import SNAPSHOT_CHUNK_BYTES
 from mynode.raft.effects import HardState

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import CorruptionError, InvariantViolation
 from mynode.raft.effects import HardState
 from mynode.raft.messages import Entry

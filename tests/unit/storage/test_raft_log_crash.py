@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import DiskError
 from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import CorruptionError
 from mynode.raft.effects import HardState
 from mynode.storage.raft_log import RaftLog

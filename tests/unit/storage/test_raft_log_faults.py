@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import DiskError, DiskFullError
 from mynode.storage.raft_log import RaftLog
 from tests.support.raft_log import all_entries, make_entries, persist

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskError, DiskFullError
 from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry, EntryKind

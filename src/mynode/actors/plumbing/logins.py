@@ -30,11 +30,11 @@ import structlog
 import trio
 
 from mynode.actors.plumbing.ports import SessionPort
-from mynode.base.certificates import user_of
-from mynode.base.cluster_token import ClusterToken
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.frozen import Frozen
-from mynode.base.scram import SALT_BYTES, Verifier
+from mynode.base.security.certificates import user_of
+from mynode.base.security.cluster_token import ClusterToken
+from mynode.base.security.scram import SALT_BYTES, Verifier
 from mynode.base.seldom import Seldom
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, id_of, reached

@@ -40,7 +40,7 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.invariant import invariant
 from mynode.base.limits import KIB, MAX_QUERY_BYTES, MIB
 from mynode.base.measures import Measures
-from mynode.base.process_memory import ProcessMemory
+from mynode.base.process.memory import ProcessMemory
 
 SMALL_BYTES: Final = 256 * KIB
 """The reserve has room for a thousand statements of this size."""

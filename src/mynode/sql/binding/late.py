@@ -10,7 +10,7 @@ from contextvars import ContextVar
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
-from mynode.base.imports import late_import
+from mynode.base.process.imports import late_import
 from mynode.relation.routines import Routine
 from mynode.sql.syntax import ast
 

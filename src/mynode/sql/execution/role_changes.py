@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due
-from mynode.base.scram import MAX_ITERATIONS, SALT_BYTES, Verifier
+from mynode.base.security.scram import MAX_ITERATIONS, SALT_BYTES, Verifier
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,

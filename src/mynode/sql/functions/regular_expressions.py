@@ -13,9 +13,9 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Final, Protocol, TypeVar
 
-from mynode.base.imports import late_import
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due
+from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidEscapeSequenceError,

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import DiskError
 from mynode.storage.pages.engine import PageEngine
 from tests.support.page_engine import PageWorkload, assert_sound, state_of

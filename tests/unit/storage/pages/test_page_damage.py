@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import CorruptionError
 from mynode.storage.pages.check import check_pages
 from mynode.storage.pages.engine import PageEngine

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
-from mynode.base.disk_real import RealDisk
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import InvariantViolation
 from mynode.storage.nodes import Inner, Leaf
 from mynode.storage.pages.engine import PageEngine

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import DiskError, DiskFullError, InvariantViolation
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES

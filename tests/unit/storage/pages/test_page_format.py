@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from mynode.base.disk_memory import MemoryDisk
+from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import CorruptionError
 from mynode.storage.nodes import HAS_TOMBSTONES, Inner, Leaf, Location
 from mynode.storage.pages.format import (

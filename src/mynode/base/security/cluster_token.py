@@ -37,7 +37,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from mynode.base import durable
+from mynode.base.disk import durable
 from mynode.base.errors import ConfigError, NotProvenError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId

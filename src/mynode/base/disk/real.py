@@ -7,10 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from mynode.base import durable
-from mynode.base.disk import disk_error, read_fully, write_fully
+from mynode.base.disk import disk_error, durable, read_fully, write_fully
 from mynode.base.errors import DiskError
-from mynode.base.forks import keep_from_children
+from mynode.base.process.forks import keep_from_children
 
 
 @contextmanager

@@ -22,9 +22,9 @@ from typing import Final
 from urllib.parse import parse_qsl
 
 from mynode.base.address import Address, parse_addresses
-from mynode.base.certificates import Certificates
 from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
+from mynode.base.security.certificates import Certificates
 
 OPTIONS: Final = ("ca", "cert", "key", "user", "password")
 
