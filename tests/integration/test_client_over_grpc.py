@@ -15,7 +15,7 @@ from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import SqlSyntaxError
-from mynode.front.port import serve
+from mynode.listener.port import serve
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
 from mynode.rpc.bridge import open_bridge

@@ -128,7 +128,7 @@ async def test_garbage_is_answered_by_closing(port: Port, garbage: bytes) -> Non
 
 
 async def test_a_silent_connection_is_closed(port: Port) -> None:
-    with patch("mynode.front.port.FIRST_BYTES_TIMEOUT_S", 0.05):
+    with patch("mynode.listener.port.FIRST_BYTES_TIMEOUT_S", 0.05):
         async with await trio.open_tcp_stream(port.address.host, port.address.port) as stream:
             await end_of(stream)
     assert await port.still_serves()

@@ -12,7 +12,7 @@ import trio.lowlevel
 
 from mynode.base.address import Address
 from mynode.base.errors import AddressInUseError, ConfigError, ConnectionFailedError
-from mynode.front.port import serve
+from mynode.listener.port import serve
 from mynode.rpc import server
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.channel import GrpcTransport

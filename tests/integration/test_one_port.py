@@ -108,7 +108,7 @@ async def test_an_internal_error_ends_only_its_connection(monkeypatch: pytest.Mo
     async def fail(*_: object) -> None:
         raise KeyError("a mistake")
 
-    monkeypatch.setattr("mynode.front.port.serve_http", fail)
+    monkeypatch.setattr("mynode.listener.port.serve_http", fail)
     async with serving(ScriptedNode()) as address:
         assert await say(address.port, b"GET / HTTP/1.1\r\n\r\n") == b""
         assert (await GrpcTransport(address).status()).node_id
@@ -116,7 +116,7 @@ async def test_an_internal_error_ends_only_its_connection(monkeypatch: pytest.Mo
 
 @pytest.mark.parametrize("beginning", [b"", b"\0", b"\0\0\0\x08", b"GET /health/live"])
 async def test_connections_that_say_nothing_make_room(beginning: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.front.port.MAX_UNKNOWN_CONNECTIONS", 2)
+    monkeypatch.setattr("mynode.listener.port.MAX_UNKNOWN_CONNECTIONS", 2)
     async with serving(ScriptedNode()) as address:
         silent = [await trio.open_tcp_stream("127.0.0.1", address.port) for _ in range(3)]
         with trio.fail_after(9):  # After ten seconds, they would be closed anyway.

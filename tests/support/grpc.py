@@ -55,7 +55,7 @@ async def serving(
 
     `sessions`: whose answers to SQL it gives instead of scripted ones.
     """
-    from mynode.front.port import serve
+    from mynode.listener.port import serve
     from mynode.rpc.bridge import open_bridge
 
     async def start(task_status: trio.TaskStatus[Address]) -> None:

@@ -19,7 +19,7 @@ import typer
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 import mynode
-from mynode.commands import app
+from mynode.cli.subcommands import app
 from mynode.config import NodeConfig
 from mynode.rpc.generated.descriptors import FILES
 from mynode.testing.database import running_node

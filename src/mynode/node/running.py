@@ -22,7 +22,7 @@ from mynode.base.security.access import Access
 from mynode.base.security.certificates import Certificates
 from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.config import NodeConfig
-from mynode.front.port import serve
+from mynode.listener.port import serve
 from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node

@@ -40,7 +40,7 @@ class _NoTrouble(ServiceStatus):
 
 
 class GrpcServer:
-    """Serves gRPC on sockets that `front.port` has accepted. Use it inside `open_bridge`.
+    """Serves gRPC on sockets that `listener.port` has accepted. Use it inside `open_bridge`.
 
     Args:
         token: without a token, the node refuses other nodes, and all changes of members and leader.

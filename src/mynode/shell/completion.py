@@ -9,7 +9,7 @@ from prompt_toolkit.completion import CompleteEvent, Completer, Completion
 from prompt_toolkit.document import Document
 
 from mynode.shell.catalog import Names
-from mynode.shell.commands import COMMANDS
+from mynode.shell.meta_commands import COMMANDS
 from mynode.sql.syntax.keywords import KEYWORDS
 
 _WORD = re.compile(r'[\w"$]+')

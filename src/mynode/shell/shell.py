@@ -14,7 +14,6 @@ from trio_util import wait_any
 from mynode.base.errors import ConfigError, ConnectionFailedError, MyNodeError, OutcomeUnknownError, QueryCanceledError
 from mynode.client.client import Client
 from mynode.client.result import Result
-from mynode.shell.commands import run_command
 from mynode.shell.copying import (
     CopyData,
     Incoming,
@@ -24,6 +23,7 @@ from mynode.shell.copying import (
     query_of,
     split_command,
 )
+from mynode.shell.meta_commands import run_command
 from mynode.shell.printer import Printer
 from mynode.shell.refusals import Refusals
 from mynode.sql.syntax import ast

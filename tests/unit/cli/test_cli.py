@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from mynode import __version__, cli, commands
+from mynode import __version__, cli
+from mynode.cli import subcommands
 from mynode.base.errors import InvariantViolation, NoQuorumError
 
 Mynode = Callable[..., tuple[int, str, str]]
@@ -117,13 +118,13 @@ def test_errors_inside_groups_are_found_and_our_own_mistakes_keep_their_tracebac
     def fail() -> None:
         raise ExceptionGroup("nursery", [ExceptionGroup("inner", [NoQuorumError("no quorum")])])
 
-    monkeypatch.setattr(commands, "app", fail)
+    monkeypatch.setattr(subcommands, "app", fail)
     assert mynode() == (3, "", "mynode: error: no quorum\n")
 
     def mistake() -> None:
         raise InvariantViolation("two and two is four")
 
-    monkeypatch.setattr(commands, "app", mistake)
+    monkeypatch.setattr(subcommands, "app", mistake)
     code, _, err = mynode()
     assert code == 1
     assert "Traceback" in err
@@ -133,5 +134,5 @@ def test_an_interrupt_is_one_line(mynode: Mynode, monkeypatch: pytest.MonkeyPatc
     def interrupted() -> None:
         raise BaseExceptionGroup("of a nursery", [KeyboardInterrupt()])
 
-    monkeypatch.setattr(commands, "app", interrupted)
+    monkeypatch.setattr(subcommands, "app", interrupted)
     assert mynode("sql") == (130, "", "mynode: interrupted\n")

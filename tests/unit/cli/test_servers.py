@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from mynode import commands, servers
+from mynode.cli import servers, subcommands
 from mynode.testing.cluster import free_addresses
 
 UNWANTED = {
@@ -57,7 +57,7 @@ def test_usual_command_lines_mean_the_same_without_typer(line: str, monkeypatch:
 
     monkeypatch.setattr(servers, arguments[0], record)
     servers.recognize(arguments)()
-    commands.app(arguments, standalone_mode=False)
+    subcommands.app(arguments, standalone_mode=False)
     assert calls[0] == calls[1]
 
 

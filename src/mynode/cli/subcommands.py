@@ -13,7 +13,8 @@ from urllib.parse import urlencode
 
 import typer
 
-from mynode import __version__, servers
+from mynode import __version__
+from mynode.cli import servers
 from mynode.base.errors import ConfigError
 
 DEFAULT_ADDRESSES = ",".join(f"127.0.0.1:{port}" for port in range(9601, 9606))

@@ -1,4 +1,4 @@
-"""The command `mynode`: runs one of `mynode.commands`, and turns errors into messages and exit codes."""
+"""The command `mynode`: runs one of `mynode.cli.subcommands`, and turns errors into messages and exit codes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import traceback
 from collections.abc import Iterator
 from contextlib import suppress
 
-from mynode import servers
+from mynode.cli import servers
 from mynode.base.errors import InvariantViolation, MyNodeError
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
 from mynode.base.process.standard_streams import flush_streams, prepare_streams
@@ -36,7 +36,7 @@ def main() -> None:
 def _run(arguments: list[str]) -> None:
     server = servers.recognize(arguments)
     if server is None:
-        from mynode.commands import app
+        from mynode.cli.subcommands import app
 
         app()
     else:

@@ -88,8 +88,8 @@ async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatu
 async def _metrics(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
     try:
         with late_import("metrics"):
-            await trio.to_thread.run_sync(import_module, "mynode.front.metrics")
-            from mynode.front.metrics import exposition
+            await trio.to_thread.run_sync(import_module, "mynode.listener.metrics")
+            from mynode.listener.metrics import exposition
     except LoadError as error:
         return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error.message}\n".encode()
     return HTTPStatus.OK, *exposition(await cluster.status(), cluster.measures)

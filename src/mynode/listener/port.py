@@ -6,7 +6,7 @@
 | 0x00, the high byte of a start-up's length   | PostgreSQL           | `postgres.server`                             |
 | 0x16                                         | TLS                  | as the client says by ALPN: `h2` is gRPC,     |
 |                                              |                      | `postgresql` is PostgreSQL, the rest is HTTP  |
-| any other letter, as in `GET /metrics`       | HTTP/1.1             | `front.http`                                  |
+| any other letter, as in `GET /metrics`       | HTTP/1.1             | `listener.http`                                  |
 
 Trio accepts the connection and reads the first bytes without removing them (MSG_PEEK), so that each protocol sees its
 connection from the beginning.
@@ -38,8 +38,8 @@ from mynode.base.process.forks import keep_from_children
 from mynode.base.process.open_files import connections_per_protocol
 from mynode.base.security.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
 from mynode.base.security.cluster_token import ClusterToken
-from mynode.front.client_hello import MAX_HELLO_BYTES, offered_protocols
-from mynode.front.http import serve_http
+from mynode.listener.client_hello import MAX_HELLO_BYTES, offered_protocols
+from mynode.listener.http import serve_http
 from mynode.postgres.client_stream import ClientStream, encrypted
 from mynode.postgres.server import PostgresServer
 from mynode.rpc.http2 import goodbye
