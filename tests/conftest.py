@@ -15,7 +15,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from mynode.base.pausing import counted_turns
-from mynode.testing.simulation import deterministic_scheduling
+from mynode.verification.simulation.main import deterministic_scheduling
 from tests.support.examples import IS_SOAK
 
 CALLS_PER_TURN = 500

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from mynode.base.errors import ConfigError
-from mynode.torture.clients import BY_NAME
-from mynode.torture.main import run_torture
-from mynode.torture.nemesis import FAULTS
+from mynode.verification.torture.main import run_torture
+from mynode.verification.torture.nemesis import FAULTS
+from mynode.verification.workloads.clients import BY_NAME
 from tests.support.examples import IS_SOAK
 
 pytestmark = pytest.mark.cluster

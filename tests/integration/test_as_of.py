@@ -8,7 +8,7 @@ from trio.testing import MockClock
 
 from mynode.base.errors import SnapshotTooOldError
 from mynode.session.api import Row
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 STEPS = 8
 ENTRIES = 1_200

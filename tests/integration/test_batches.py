@@ -16,7 +16,7 @@ from mynode.session import batch
 from mynode.session.api import CancelRequest
 from mynode.session.session import Session
 from mynode.session.statistics import StatementCounts
-from mynode.testing.in_process import LATENCY_S
+from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
 
 short = pytest.fixture(watch_shortcut, autouse=True, name="short")

@@ -8,7 +8,7 @@ from trio.testing import MockClock
 
 from mynode.actors.plumbing.ports import Hello
 from mynode.base.errors import OperationRefusedError
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 LARGE = "INSERT INTO t SELECT x, repeat('a', 1000000) FROM generate_series(1, 8) AS x"
 

@@ -13,7 +13,7 @@ from mynode.actors import checkpointer, log_store
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskFullError, OutcomeUnknownError
 from mynode.client.client import open_client
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
 INSERT = "INSERT INTO t VALUES (?, ?)"

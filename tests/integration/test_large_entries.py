@@ -32,7 +32,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.storage.pages import PageEngine
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.page_engine import memory_engine
 from tests.support.tracing import lonely_tracer
 

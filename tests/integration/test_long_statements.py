@@ -11,7 +11,7 @@ from mynode.base.errors import MyNodeError, QueryCanceledError
 from mynode.base.sql_errors import NumericOutOfRangeError, SqlSyntaxError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.testing.in_process import InProcessCluster
+from mynode.verification.simulation.in_process import InProcessCluster
 
 ROWS = 20_000
 MANY = 16_384

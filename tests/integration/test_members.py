@@ -16,7 +16,7 @@ from mynode.client.options import ClientOptions
 from mynode.node import Node
 from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.load import load
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"

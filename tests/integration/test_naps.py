@@ -13,7 +13,7 @@ from mynode.actors.raft import RaftActor
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import TICK_MS
 from mynode.node.node import Node
-from mynode.testing.in_process import SqlClient
+from mynode.verification.simulation.in_process import SqlClient
 from tests.integration.test_leases import cluster_with
 
 

@@ -13,7 +13,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError, 
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import NotNullViolationError
 from mynode.session.api import CancelRequest, StatementRequest
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
 

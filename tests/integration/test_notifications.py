@@ -15,7 +15,7 @@ from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.mvcc.keyspace import MACHINE, NOTIFICATIONS
 from mynode.raft.config import RaftConfig
-from mynode.testing.in_process import InProcessCluster
+from mynode.verification.simulation.in_process import InProcessCluster
 from tests.support.sql_sessions import SessionDatabase
 
 

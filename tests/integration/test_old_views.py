@@ -17,7 +17,7 @@ from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.session.api import StatementRequest, TransactionStatus
 from mynode.storage.nodes import Epoch
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 VIEW_S = 20
 ROWS = 40_000

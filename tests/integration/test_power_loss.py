@@ -10,7 +10,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.base.errors import DiskError, MyNodeError
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 TRANSACTIONS = 12
 TRANSACTIONS_PER_CHECKPOINT = 4

@@ -10,7 +10,7 @@ from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
 NEXTVAL = "SELECT nextval('t_id_seq')"

@@ -12,7 +12,7 @@ from mynode.actors.protocol import FRONT_REQUESTS, ApplyEntries, StateMessage
 from mynode.base.errors import QueryCanceledError
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 def select_1(session_id: bytes, sequence: int) -> StatementRequest:

@@ -17,7 +17,7 @@ from mynode.base.sql_errors import UniqueViolationError
 from mynode.inspect.check import check_disk
 from mynode.session.api import Row
 from mynode.storage.incoming_snapshot import INSTALL_NAME, is_part
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 
 CHECKPOINT_ENTRIES = 20

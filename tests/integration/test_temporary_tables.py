@@ -8,7 +8,7 @@ from trio.testing import MockClock
 from mynode.actors.auxiliary.sweeper import INTERVAL_S
 from mynode.node.node import Node
 from mynode.relation.temporary import temporary_schemas
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 def left(node: Node) -> int:

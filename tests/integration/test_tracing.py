@@ -14,7 +14,7 @@ from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.observability import spans
 from mynode.session.api import Row
 from mynode.session.tracing import EXPLANATIONS, Point
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 async def steps_of(client: SqlClient, sql: str) -> list[Row]:

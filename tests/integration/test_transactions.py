@@ -24,7 +24,7 @@ from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.client.retry import SILENT_HINT
 from mynode.client.session import Session
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 ACCOUNTS = 10
 BALANCE = 100

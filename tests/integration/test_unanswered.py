@@ -15,7 +15,7 @@ from mynode.client.phases import UNANSWERED, Fate, Phase
 from mynode.client.session import Session
 from mynode.client.statement_kind import StatementKind
 from mynode.session.api import TransactionStatus
-from mynode.testing.in_process import LATENCY_S, InProcessCluster
+from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster
 
 STATEMENTS = {
     StatementKind.COMMIT: "COMMIT",

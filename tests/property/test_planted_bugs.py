@@ -41,13 +41,13 @@ from mynode.session.short_statements import ShortStatements
 from mynode.session.standing import Standing
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
-from mynode.testing.simulation import EVERYTHING, Focus, SimulationFailed, simulate
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.coordinator import Coordinator
 from mynode.transactions.gate import Unapplied
 from mynode.transactions.lock_client import LockClient
 from mynode.transactions.lock_manager import LockManager
 from mynode.transactions.lock_table import LockTable
+from mynode.verification.simulation.main import EVERYTHING, Focus, SimulationFailed, simulate
 from tests.support.examples import IS_SOAK
 from tests.support.planted import plant
 

@@ -15,8 +15,8 @@ import pytest
 
 import mynode.machine.machine
 from mynode.session.batch import Batch
-from mynode.testing.linearizable import Kind, Operation, is_linearizable
-from mynode.testing.simulation import Focus, run_simulations, simulate
+from mynode.verification.checkers.linearizable import Kind, Operation, is_linearizable
+from mynode.verification.simulation.main import Focus, run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
 RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(0, False), (1, True)]

@@ -16,7 +16,7 @@ from mynode.base.pausing import counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
 from mynode.session.short_statements import ShortStatements
 from mynode.session.statistics import Statistics
-from mynode.testing.in_process import InProcessCluster, SqlClient
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t VALUES (?, 0)"
 COUNT = "SELECT count(*) FROM t"

@@ -14,8 +14,8 @@ from random import Random
 
 import trio
 
-from mynode.torture.clients import BY_NAME, Clients, choose_workloads
-from mynode.torture.workloads import SchemaChanges
+from mynode.verification.workloads.basic import SchemaChanges
+from mynode.verification.workloads.clients import BY_NAME, Clients, choose_workloads
 from tests.support.postgres_comparison import own_postgres
 
 CLIENTS = 10

@@ -8,10 +8,10 @@ import traceback
 from collections.abc import Iterator
 from contextlib import suppress
 
-from mynode.cli import servers
 from mynode.base.errors import InvariantViolation, MyNodeError
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
 from mynode.base.process.standard_streams import flush_streams, prepare_streams
+from mynode.cli import servers
 
 
 def main() -> None:

@@ -14,8 +14,8 @@ from urllib.parse import urlencode
 import typer
 
 from mynode import __version__
-from mynode.cli import servers
 from mynode.base.errors import ConfigError
+from mynode.cli import servers
 
 DEFAULT_ADDRESSES = ",".join(f"127.0.0.1:{port}" for port in range(9601, 9606))
 OutputFormat: TypeAlias = Literal["table", "csv", "json", "markdown"]
@@ -374,7 +374,7 @@ def simulate(
     ] = False,
 ) -> None:
     """Run a cluster with faults in this process, in virtual time, and check that its clients saw a correct history."""
-    from mynode.testing.simulation import Focus, run_simulations
+    from mynode.verification.simulation.main import Focus, run_simulations
 
     focus = Focus(workload or (), calm)
     raise typer.Exit(run_simulations(seed, steps, runs, lease_reads=lease_reads, record=record, focus=focus))
@@ -392,7 +392,7 @@ def torture(
     workload: _Workloads = None,
 ) -> None:
     """Run five nodes, break them while clients work, and check that the clients saw a correct history."""
-    from mynode.torture.main import run_torture
+    from mynode.verification.torture.main import run_torture
 
     raise typer.Exit(
         run_torture(seconds, seed, out, faults=fault or (), namespaces=namespaces, workloads=workload or ())

@@ -1,1 +1,1 @@
-"""Tools for testing MyNode and programs that use it: real and simulated clusters whose nodes can fail."""
+"""For the tests of programs that use MyNode: a throwaway database, and a cluster whose nodes can be made to fail."""

@@ -15,7 +15,7 @@ from mynode.bench.shared_rows import IncrementWorkload, TransferWorkload
 from mynode.bench.workload import VerificationError, Workload
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
-from mynode.testing.in_process import InProcessCluster
+from mynode.verification.simulation.in_process import InProcessCluster
 
 
 @asynccontextmanager

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from mynode import __version__, cli
-from mynode.cli import subcommands
 from mynode.base.errors import InvariantViolation, NoQuorumError
+from mynode.cli import subcommands
 
 Mynode = Callable[..., tuple[int, str, str]]
 

@@ -8,7 +8,7 @@ from trio.testing import MockClock
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.console.bank import Bank
-from mynode.testing.in_process import InProcessCluster
+from mynode.verification.simulation.in_process import InProcessCluster
 
 
 async def test_a_bank_that_is_started_in_a_broken_cluster_waits_for_it(autojump_clock: MockClock) -> None:

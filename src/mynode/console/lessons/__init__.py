@@ -1,6 +1,6 @@
 """Lessons: short scenarios played by real nodes, for the console's page.
 
-Each lesson runs the code of MyNode, in virtual time, and records it (`mynode.testing.recording`). Nothing is drawn by
+Each lesson runs the code of MyNode, in virtual time, and records it (`mynode.verification.simulation.recording`). Nothing is drawn by
 hand, and each lesson checks what it claims.
 
 `python -m mynode.console.lessons NAME` prints a recording.

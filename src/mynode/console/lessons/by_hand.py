@@ -14,7 +14,7 @@ from mynode.raft.core import RaftCore
 from mynode.raft.effects import Role, Send
 from mynode.raft.events import Event, Persisted, Propose, Receive, Tick
 from mynode.raft.messages import EntryKind, Proposal
-from mynode.testing.recording import Recorder
+from mynode.verification.simulation.recording import Recorder
 
 NODES = range(1, 6)
 

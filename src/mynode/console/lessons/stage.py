@@ -16,9 +16,9 @@ from mynode.base.pausing import counted_turns
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.raft.effects import Role
-from mynode.testing.in_process import LATENCY_S, InProcessCluster
-from mynode.testing.recording import Recorder
-from mynode.testing.simulation import deterministic_scheduling
+from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster
+from mynode.verification.simulation.main import deterministic_scheduling
+from mynode.verification.simulation.recording import Recorder
 
 SEED: Final = 5
 TIMEOUT_S: Final = 60

@@ -1,4 +1,4 @@
-// Replays a recording of simulated nodes, step by step; mynode/testing/recording.py describes the format.
+// Replays a recording of simulated nodes, step by step; mynode/verification/simulation/recording.py describes the format.
 
 import { find, html, svg } from "./dom.js";
 import { Logs } from "./logs.js";

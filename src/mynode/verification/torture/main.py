@@ -24,13 +24,13 @@ from mynode.cluster.directory import ClusterPlan, write_joining_config, write_no
 from mynode.cluster.faults import Action, Fault, Faults
 from mynode.cluster.launcher import Launcher, node_command
 from mynode.cluster.terminal import Terminal
-from mynode.torture.clients import Clients, choose_workloads
-from mynode.torture.history import Anomaly, edn_lines
-from mynode.torture.nemesis import CLOCK, FAULTS, TRANSFER, Nemesis
-from mynode.torture.network import Network, open_network
-from mynode.torture.report import Run, page
-from mynode.torture.workloads import Workload
 from mynode.trio import connect
+from mynode.verification.checkers.history import Anomaly, edn_lines
+from mynode.verification.torture.nemesis import CLOCK, FAULTS, TRANSFER, Nemesis
+from mynode.verification.torture.network import Network, open_network
+from mynode.verification.torture.report import Run, page
+from mynode.verification.workloads.basic import Workload
+from mynode.verification.workloads.clients import Clients, choose_workloads
 
 NODES: Final = 5
 CLIENTS: Final = 10

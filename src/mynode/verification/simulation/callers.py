@@ -26,7 +26,7 @@ from mynode.base.frozen import Frozen
 from mynode.client.client import Client
 from mynode.client.session import Session
 from mynode.session.api import TransactionStatus
-from mynode.testing.in_process import LATENCY_S
+from mynode.verification.simulation.in_process import LATENCY_S
 
 TALLIES: Final = 2
 TABLES: Final = (

@@ -6,8 +6,7 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
-from mynode.testing.linearizable import NEVER
-from mynode.torture.checkers import (
+from mynode.verification.checkers.basic import (
     check_bank,
     check_on_call,
     check_rising,
@@ -15,7 +14,8 @@ from mynode.torture.checkers import (
     check_single_registers,
     check_unique,
 )
-from mynode.torture.history import Anomaly, Operation, Outcome, Value, edn_lines
+from mynode.verification.checkers.history import Anomaly, Operation, Outcome, Value, edn_lines
+from mynode.verification.checkers.linearizable import NEVER
 
 FULL = (100,) * 8
 

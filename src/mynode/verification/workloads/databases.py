@@ -16,7 +16,7 @@ import trio
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
 from mynode.client.client import Client
 from mynode.client.session import Session
-from mynode.torture.history import Level
+from mynode.verification.checkers.history import Level
 
 Rows: TypeAlias = Sequence[Sequence[object]]
 Call: TypeAlias = tuple[str, Sequence[int | str]]

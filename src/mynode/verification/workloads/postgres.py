@@ -12,8 +12,8 @@ from typing import Final, TypeAlias
 import trio
 
 from mynode.base.errors import OutcomeUnknownError
-from mynode.torture.databases import Call, Database, Execute, NotDone, Rows, Unknown, not_done
-from mynode.torture.history import Level
+from mynode.verification.checkers.history import Level
+from mynode.verification.workloads.databases import Call, Database, Execute, NotDone, Rows, Unknown, not_done
 
 Connect: TypeAlias = Callable[[], Awaitable[trio.abc.Stream]]
 """Opens a connection to any node. Raises `OSError`."""

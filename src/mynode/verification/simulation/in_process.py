@@ -39,7 +39,7 @@ from mynode.node import Node, NodeFiles, Surroundings, Timing
 from mynode.postgres.server import PostgresServer
 from mynode.session.api import KnownMembers, Row, SessionRequest, StatementReply, StatementRequest
 from mynode.storage.pages import PageEngine
-from mynode.testing.recording import Recorder
+from mynode.verification.simulation.recording import Recorder
 
 T = TypeVar("T")
 

@@ -16,7 +16,7 @@ from mynode.base.ids import NodeId
 from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.storage.pages.format import FILE_NAME
-from mynode.testing.in_process import InProcessCluster
+from mynode.verification.simulation.in_process import InProcessCluster
 
 _Act: TypeAlias = Callable[[], Awaitable[None]]
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from mynode.base.errors import ConfigError
-from mynode.torture.clients import choose_workloads
-from mynode.torture.history import Level, Operation, Outcome
-from mynode.torture.lock_checkers import (
+from mynode.verification.checkers.history import Level, Operation, Outcome
+from mynode.verification.checkers.locks import (
     check_calm,
     check_constraints,
     check_counter,
@@ -15,6 +14,7 @@ from mynode.torture.lock_checkers import (
     check_mutex,
     check_queues,
 )
+from mynode.verification.workloads.clients import choose_workloads
 
 
 def done(function, value, times=(0, 9)):

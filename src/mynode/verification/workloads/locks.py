@@ -14,12 +14,18 @@ from typing import ClassVar, Final
 
 import trio
 
-from mynode.torture.checkers import ACCOUNTS, DEPOSIT, check_bank
-from mynode.torture.databases import Call, Database, Execute, NotDone, Rows, Surprise, Unknown
-from mynode.torture.dependencies import check_snapshots
-from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Value
-from mynode.torture.lock_checkers import check_constraints, check_counter, check_listeners, check_mutex, check_queues
-from mynode.torture.workloads import Keys, Lists, OnCall, Plan, Workload, list_tables
+from mynode.verification.checkers.basic import ACCOUNTS, DEPOSIT, check_bank
+from mynode.verification.checkers.dependencies import check_snapshots
+from mynode.verification.checkers.history import Anomaly, Level, MicroOperation, Operation, Value
+from mynode.verification.checkers.locks import (
+    check_constraints,
+    check_counter,
+    check_listeners,
+    check_mutex,
+    check_queues,
+)
+from mynode.verification.workloads.basic import Keys, Lists, OnCall, Plan, Workload, list_tables
+from mynode.verification.workloads.databases import Call, Database, Execute, NotDone, Rows, Surprise, Unknown
 
 _MIXED: Final = (*(Level.READ_COMMITTED,) * 3, Level.REPEATABLE_READ, Level.SERIALIZABLE)
 """Locks bind all levels, so all of them work on the same rows."""

@@ -10,8 +10,8 @@ from itertools import pairwise
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.torture.history import Anomaly, Operation, Outcome
-from mynode.torture.nemesis import ALL_KILLED, Disturbance
+from mynode.verification.checkers.history import Anomaly, Operation, Outcome
+from mynode.verification.torture.nemesis import ALL_KILLED, Disturbance
 
 _BARS: Final = 300
 _HEIGHT: Final = 120

@@ -9,7 +9,7 @@ from itertools import count
 from random import Random
 from typing import ClassVar, Final, TypeAlias
 
-from mynode.torture.checkers import (
+from mynode.verification.checkers.basic import (
     ACCOUNTS,
     DEPOSIT,
     check_bank,
@@ -19,9 +19,9 @@ from mynode.torture.checkers import (
     check_single_registers,
     check_unique,
 )
-from mynode.torture.databases import Call, Database, Execute, NotDone, Rows, Surprise
-from mynode.torture.dependencies import check_lists, check_registers
-from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Value
+from mynode.verification.checkers.dependencies import check_lists, check_registers
+from mynode.verification.checkers.history import Anomaly, Level, MicroOperation, Operation, Value
+from mynode.verification.workloads.databases import Call, Database, Execute, NotDone, Rows, Surprise
 
 Plan: TypeAlias = tuple[str, Value]
 """An operation's function and its argument."""

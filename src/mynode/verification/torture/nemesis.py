@@ -16,7 +16,7 @@ from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.faults import Action, Fault, Faults
-from mynode.torture.network import Links, Network
+from mynode.verification.torture.network import Links, Network
 
 _HELD_S: Final = (2.5, 5.0)
 _CALM_S: Final = (1.5, 3.0)

@@ -9,9 +9,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from mynode.testing.linearizable import NEVER, Kind, is_linearizable
-from mynode.testing.linearizable import Operation as Step
-from mynode.torture.history import Anomaly, Operation, Outcome, Value
+from mynode.verification.checkers.history import Anomaly, Operation, Outcome, Value
+from mynode.verification.checkers.linearizable import NEVER, Kind, is_linearizable
+from mynode.verification.checkers.linearizable import Operation as Step
 
 ACCOUNTS: Final = 8
 DEPOSIT: Final = 100

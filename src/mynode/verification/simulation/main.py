@@ -41,12 +41,12 @@ from mynode.client.options import ClientOptions
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.session.api import Row
-from mynode.testing.callers import TABLES, Caller, Ledger
-from mynode.testing.in_process import LATENCY_S, InProcessCluster, SqlClient
-from mynode.testing.nemesis import Nemesis
-from mynode.testing.recording import Recorder
-from mynode.testing.registers import Registers, describe
-from mynode.torture.clients import Clients, choose_workloads
+from mynode.verification.simulation.callers import TABLES, Caller, Ledger
+from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
+from mynode.verification.simulation.nemesis import Nemesis
+from mynode.verification.simulation.recording import Recorder
+from mynode.verification.simulation.registers import Registers, describe
+from mynode.verification.workloads.clients import Clients, choose_workloads
 
 SIZES: Final = (3, 5)
 WORKERS: Final = 1

@@ -12,7 +12,7 @@ from enum import Enum
 from typing import Final, TypeAlias, Union
 
 from mynode.base.frozen import Frozen
-from mynode.testing.linearizable import NEVER
+from mynode.verification.checkers.linearizable import NEVER
 
 Value: TypeAlias = Union[int, str, bool, "Sequence[Value]", None]
 """Texts are names, such as the kind of a step; data are numbers."""

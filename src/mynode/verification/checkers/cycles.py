@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from heapq import heappop, heappush
 from typing import Final, NamedTuple
 
-from mynode.testing.linearizable import NEVER
+from mynode.verification.checkers.linearizable import NEVER
 
 _COST: Final = {"rw": 1 << 40, "wr": 1 << 20, "ww": 1, "po": 1, "rt": 1}
 """The fewer rw edges a cycle has, the worse the anomaly; among equals, the shortest is the clearest."""

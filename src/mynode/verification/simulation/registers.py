@@ -21,7 +21,7 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.client.client import Client
-from mynode.testing.linearizable import NEVER, Kind, Operation, is_linearizable
+from mynode.verification.checkers.linearizable import NEVER, Kind, Operation, is_linearizable
 
 REGISTERS: Final = 3
 _NOT_EXECUTED: Final = (NoQuorumError, NodeBusyError, ConnectionFailedError, DiskFullError, ShuttingDownError)

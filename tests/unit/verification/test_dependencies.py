@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from mynode.torture.dependencies import check_lists, check_registers, check_snapshots
-from mynode.torture.history import Anomaly, Level, Operation, Outcome
-from mynode.torture.workloads import Lists, Registers
+from mynode.verification.checkers.dependencies import check_lists, check_registers, check_snapshots
+from mynode.verification.checkers.history import Anomaly, Level, Operation, Outcome
+from mynode.verification.workloads.basic import Lists, Registers
 
 ALWAYS = (0, 1_000)
 NAMES = {"a": "append", "r": "r", "w": "w"}

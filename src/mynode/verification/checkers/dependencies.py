@@ -32,8 +32,8 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Final, TypeAlias
 
-from mynode.torture.cycles import Edge, Graph, smallest_cycles
-from mynode.torture.history import Anomaly, Level, MicroOperation, Operation, Outcome
+from mynode.verification.checkers.cycles import Edge, Graph, smallest_cycles
+from mynode.verification.checkers.history import Anomaly, Level, MicroOperation, Operation, Outcome
 
 Version: TypeAlias = tuple[int, int | None]
 """A key and the value written last; None before the first."""

@@ -1,4 +1,4 @@
-"""Checks histories of the workloads in `lock_workloads`: counters, constraints, queues, mutexes and notifications."""
+"""Checks histories of the workloads in `workloads.locks`: counters, constraints, queues, mutexes and notifications."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from itertools import accumulate
 from typing import Any, Final
 
 from mynode.base.sql_errors import AdvisoryLocksLostError, SerializationFailureError
-from mynode.testing.linearizable import NEVER
-from mynode.torture.checkers import check_unique
-from mynode.torture.history import Anomaly, Level, Operation, Outcome
+from mynode.verification.checkers.basic import check_unique
+from mynode.verification.checkers.history import Anomaly, Level, Operation, Outcome
+from mynode.verification.checkers.linearizable import NEVER
 
 LONGEST_CALM_WAIT_S: Final = 25
 """Far more than all clients together hold their locks."""

@@ -17,12 +17,12 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.client.client import Client
-from mynode.torture.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
-from mynode.torture.history import Anomaly, Level, Operation, Outcome, Value
-from mynode.torture.lock_checkers import LONGEST_CALM_WAIT_S, check_calm
-from mynode.torture.lock_workloads import LOCK_WORKLOADS, Notifications
-from mynode.torture.postgres import Connect, PostgresDatabase
-from mynode.torture.workloads import WORKLOADS, Bursts, SchemaChanges, Tickets, Workload
+from mynode.verification.checkers.history import Anomaly, Level, Operation, Outcome, Value
+from mynode.verification.checkers.locks import LONGEST_CALM_WAIT_S, check_calm
+from mynode.verification.workloads.basic import WORKLOADS, Bursts, SchemaChanges, Tickets, Workload
+from mynode.verification.workloads.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
+from mynode.verification.workloads.locks import LOCK_WORKLOADS, Notifications
+from mynode.verification.workloads.postgres import Connect, PostgresDatabase
 
 BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS)}
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
