@@ -33,8 +33,8 @@ def connect(
     """Open a client for the block.
 
     Args:
-        target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for a node in
-            this process with its data in DIR.
+        target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for
+            a node in this process with its data in DIR.
         timeout: seconds for a statement, including all attempts, if the call gives none.
         spread: `one_node` sends all statements to one working node; `round_robin` spreads sessions over all nodes.
         max_sessions: how many statements can run at once; others wait.

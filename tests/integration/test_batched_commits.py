@@ -12,7 +12,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors import commit_delay
+from mynode.actors.plumbing import commit_delay
 from mynode.actors.plumbing.open_session import OpenSession, Timeouts
 from mynode.raft.core import RaftCore
 from mynode.session import system_settings

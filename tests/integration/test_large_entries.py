@@ -7,7 +7,7 @@ from collections.abc import Generator, Sequence
 import pytest
 import trio
 
-from mynode.actors import checkpointer
+from mynode.actors.auxiliary import checkpointer
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import (

@@ -17,7 +17,7 @@ import pytest
 import trio
 from structlog.testing import capture_logs
 
-from mynode.actors import logins
+from mynode.actors.plumbing import logins
 from mynode.actors.plumbing.logins import Authentication, Caller
 from mynode.actors.rpc_front import no_roles
 from mynode.base.address import Address

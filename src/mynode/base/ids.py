@@ -28,7 +28,9 @@ ProposalId: TypeAlias = bytes
 """12 bytes by which a node recognizes the entry of its proposal: 8 random ones, chosen at its start, and a counter."""
 
 TRACED: Final = b"\xff"
-"""The ids of traced proposals begin with this byte, and are random otherwise. No other id does; see `actors.auxiliary.tracer`."""
+"""The ids of traced proposals begin with this byte, and are random otherwise. No other id does; see
+`actors.auxiliary.tracer`.
+"""
 
 SessionId: TypeAlias = bytes
 """16 random bytes that a client chooses for a SQL session. With a sequence number, they identify a statement."""

@@ -113,7 +113,9 @@ def without_pause(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
 
 
 class Errand(Frozen):
-    """The base class of effects that code below the session layer waits for. `actors.auxiliary.errands` carries them out."""
+    """The base class of effects that code below the session layer waits for. `actors.auxiliary.errands` carries them
+    out.
+    """
 
 
 def wait_for(effect: object) -> Any:

@@ -84,7 +84,9 @@ _ACCESS: Mapping[str, object] = {
 
 
 def _with_access(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command the options of `_ACCESS`. It finds them in `addresses`, as `mynode.base.security.access` describes."""
+    """Give a command the options of `_ACCESS`. It finds them in `addresses`, as `mynode.base.security.access`
+    describes.
+    """
     signature = inspect.signature(command, eval_str=True)
     options = [
         Parameter(name, Parameter.KEYWORD_ONLY, default=False if name == "password" else None, annotation=_ACCESS[name])

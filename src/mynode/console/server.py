@@ -8,7 +8,7 @@
 | `POST /api/sql`          | runs `sql` in the session of the `page`, perhaps on one `node`               |
 | `POST /api/overview`     | tables, sessions and slow statements, see `console.overview`                 |
 | `GET /api/lessons`       | the lessons: objects with `name`, `title` and `about`                        |
-| `GET /api/lessons/NAME`  | a lesson's recording, see `verification.simulation.recording`                                |
+| `GET /api/lessons/NAME`  | a lesson's recording, see `verification.simulation.recording`                |
 | `GET /api/faults`        | everything that is broken on purpose                                         |
 | `POST /api/faults`       | breaks or repairs something, then the same; see `cluster.faults`             |
 | `POST /api/leader`       | makes `node` the leader                                                      |

@@ -30,8 +30,8 @@ def connect(
     """Connect to a cluster, or open a node inside this process.
 
     Args:
-        target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for a node in
-            this process with its data in DIR.
+        target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for
+            a node in this process with its data in DIR.
         timeout: seconds for a statement, including all attempts.
         autocommit: see `Connection.autocommit`.
         database: the database for all statements.

@@ -6,7 +6,7 @@
 | 0x00, the high byte of a start-up's length   | PostgreSQL           | `postgres.server`                             |
 | 0x16                                         | TLS                  | as the client says by ALPN: `h2` is gRPC,     |
 |                                              |                      | `postgresql` is PostgreSQL, the rest is HTTP  |
-| any other letter, as in `GET /metrics`       | HTTP/1.1             | `listener.http`                                  |
+| any other letter, as in `GET /metrics`       | HTTP/1.1             | `listener.http`                               |
 
 Trio accepts the connection and reads the first bytes without removing them (MSG_PEEK), so that each protocol sees its
 connection from the beginning.

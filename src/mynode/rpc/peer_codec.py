@@ -22,7 +22,7 @@ from typing import Final, TypeAlias
 import msgpack
 import msgspec
 
-from mynode.actors import errand_messages
+from mynode.actors.plumbing import errand_messages
 from mynode.actors.plumbing.errand_messages import ErrandMessage
 from mynode.actors.plumbing.ports import (
     ClockReading,

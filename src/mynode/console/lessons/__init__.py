@@ -1,7 +1,7 @@
 """Lessons: short scenarios played by real nodes, for the console's page.
 
-Each lesson runs the code of MyNode, in virtual time, and records it (`mynode.verification.simulation.recording`). Nothing is drawn by
-hand, and each lesson checks what it claims.
+Each lesson runs the code of MyNode, in virtual time, and records it (`mynode.verification.simulation.recording`).
+Nothing is drawn by hand, and each lesson checks what it claims.
 
 `python -m mynode.console.lessons NAME` prints a recording.
 """

@@ -5,7 +5,8 @@ clients read and write, the nemesis crashes nodes, cuts links, and so on. At the
 data is read once more through every node. A run passes if
 
 - the history of each register is linearizable: some order of its operations explains what every client saw,
-- each workload of `mynode.torture` passes its checker: lists, accounts, queues, locks, notifications and others,
+- each workload of `mynode.verification.workloads` passes its checker: lists, accounts, queues, locks, notifications and
+  others,
 - every change is there, or not there, as the client reported,
 - and all nodes hold the same data.
 
