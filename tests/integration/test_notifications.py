@@ -143,7 +143,7 @@ async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_c
 async def test_notify_waits_for_the_upgrade_of_all_nodes(nursery, autojump_clock):
     async with sessions(nursery) as (cluster, (session, _, _)):
         for node in cluster.nodes.values():
-            node.standings.backends.all_upgraded = lambda: False
+            node.registry.backends.all_upgraded = lambda: False
         with pytest.raises(OperationRefusedError):
             await run(session, "NOTIFY a")
 

@@ -36,9 +36,9 @@ from mynode.postgres.connection import PostgresConnection
 from mynode.postgres.session import PostgresSession
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
+from mynode.session.data import SessionData
 from mynode.session.listeners import Listeners
 from mynode.session.short_statements import ShortStatements
-from mynode.session.standing import Standing
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
 from mynode.transactions.advisory import AdvisoryLocks
@@ -135,7 +135,11 @@ BUGS = {
             "if False",
         ),
         Bug(
-            "a session stays in a transaction that its client gave up", Standing, "follow", "self.end_block()", "return"
+            "a session stays in a transaction that its client gave up",
+            SessionData,
+            "follow",
+            "self.end_block()",
+            "return",
         ),
         Bug(
             "a write that found nothing is not confirmed",

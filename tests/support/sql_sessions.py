@@ -23,6 +23,7 @@ from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.session.api import ColumnInfo, Notice, Row, StatementReply, StatementRequest, TransactionStatus, Value
+from mynode.session.data import SessionRegistry
 from mynode.session.effects import (
     Answer,
     Backoff,
@@ -37,7 +38,6 @@ from mynode.session.effects import (
     SessionEffect,
 )
 from mynode.session.session import Session
-from mynode.session.standing import Standings
 from mynode.session.steps import Steps
 from mynode.sql.engine import SqlEngine
 from tests.support.local_numbers import LocalNumbers
@@ -63,7 +63,7 @@ class SessionDatabase:
     def __init__(self, *, random: Random | None = None, machine: Machine | None = None) -> None:
         self.engine = SqlEngine()
         self.numbers = self.engine.numbers.source = LocalNumbers(lambda: self._views[-1], self._store)
-        self.standings = Standings()
+        self.registry = SessionRegistry()
         self.machine = machine or Machine(memory_engine())
         self.loses_outcomes = False
         self.held: list[Command] = []
@@ -145,7 +145,7 @@ class LocalSession:
         self._database = database
         self._context = copy_context()  # as of a task: the session's time zone is in it
         self.session = Session(
-            session_id, engine=database.engine, now=lambda: NOW, random=random, standings=database.standings, user=user
+            session_id, engine=database.engine, now=lambda: NOW, random=random, registry=database.registry, user=user
         )
 
     def request(

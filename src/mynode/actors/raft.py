@@ -194,11 +194,11 @@ class RaftActor:
                     await trio.lowlevel.checkpoint()
                 if self._proposers or self._readers or self._disk_is_busy or not all(map(_is_routine, batch)):
                     self._calm_ticks = 0
-                    self._ticker.end_nap()
-                elif has_tick and self.is_idle() and (ticks := self._core.nap_ticks()) > 1:
-                    self._ticker.nap(ticks)
+                    self._ticker.wake()
+                elif has_tick and self.is_idle() and (ticks := self._core.quiet_ticks()) > 1:
+                    self._ticker.sleep(ticks)
                 elif not self._tick_waits and (known := self.leader.value) and known.role is not Role.LEADER:
-                    self._ticker.prolong(self._core.nap_ticks())
+                    self._ticker.prolong(self._core.quiet_ticks())
         finally:
             self._refuse_all()
 

@@ -23,7 +23,7 @@ For example, a transaction whose node dies:
     ROLLBACK    sent to no node                       LOST → IDLE    done
 
 The node cannot disagree for long: each request names the session's transaction, and the node adapts to that before it
-executes anything (`mynode.session.standing`). So if an unanswered BEGIN was executed after all, no later statement runs
+executes anything (`mynode.session.data`). So if an unanswered BEGIN was executed after all, no later statement runs
 in that transaction; and a transaction that is LOST here can never commit.
 """
 

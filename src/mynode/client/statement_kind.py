@@ -15,7 +15,7 @@ from mynode.base.sql_errors import SqlError
 
 
 class StatementKind(Enum):
-    """What kind of effect a statement has on its session; see the table in `standing`."""
+    """What kind of effect a statement has on its session; see the table in `session.data`."""
 
     COMMIT = auto()
     ROLLBACK = auto()

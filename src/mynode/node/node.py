@@ -112,8 +112,8 @@ from mynode.raft.messages import Message
 from mynode.relation.roles import Roles, id_of
 from mynode.session.batch import Batches
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
+from mynode.session.data import SessionRegistry
 from mynode.session.session import Session
-from mynode.session.standing import Standings
 from mynode.sql.engine import SqlEngine
 from mynode.storage.data_directory import ever_uses_leases
 from mynode.storage.pages.format import LogPoint
@@ -190,7 +190,7 @@ class Node:
             post=self._links.post,
             membership=lambda: self.raft.membership,
         )
-        self.standings = Standings(self.measures, identity.node_id)
+        self.registry = SessionRegistry(self.measures, identity.node_id)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
         self._state_machine = StateMachineActor(
@@ -199,7 +199,7 @@ class Node:
             raft=self._raft_inbox,
             newest=self.newest_view,
             tracer=self.tracer,
-            listeners=self.standings.backends.listeners,
+            listeners=self.registry.backends.listeners,
         )
         self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
         self.raft = self._make_raft(files, checkpoint_entries)
@@ -291,7 +291,7 @@ class Node:
     def _make_sweeper(self) -> SweeperActor:
         return SweeperActor(
             self._identity.node_id,
-            standings=self.standings,
+            registry=self.registry,
             front=self.front,
             newest_view=lambda: self.newest_view.value,
             membership=lambda: self.raft.membership,
@@ -326,7 +326,7 @@ class Node:
             locks=self._locks_inbox,
             has_locks=self._has_locks,
             members=lambda: self.raft.membership.members,
-            backends=self.standings.backends,
+            backends=self.registry.backends,
             now=self.clock.now,
             random=self._surroundings.random,
         )
@@ -339,7 +339,7 @@ class Node:
             links=self._links,
             alarms=self._alarms,
             has_locks=self._has_locks,
-            lose_advisory_locks=self.standings.backends.lose_advisory_locks,
+            lose_advisory_locks=self.registry.backends.lose_advisory_locks,
             random=self._surroundings.random,
         )
         self._batcher = BatcherActor(
@@ -406,14 +406,14 @@ class Node:
             engine=self._engine,
             now=self.clock.now,
             random=self._surroundings.random,
-            standings=self.standings,
+            registry=self.registry,
             user=connection.user,
             user_id=connection.user_id,
         )
-        connection.pid = session.standing.number
-        session.standing.backend.driver_statements = connection.driver_statements
+        connection.pid = session.data.number
+        session.data.backend.driver_statements = connection.driver_statements
         send = partial(connection.signal, session_id)
-        session.standing.backend.attach(send, connection.client_host, self.clock.now())
+        session.data.backend.attach(send, connection.client_host, self.clock.now())
         return OpenSession(
             session,
             connection,

@@ -200,7 +200,7 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
 async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:
     from mynode.observability.spans import export_spans  # only if needed, because its HTTP client takes 1 MB
 
-    await export_spans(url, identity, node.standings, node.tracer)
+    await export_spans(url, identity, node.registry, node.tracer)
 
 
 def _divide_memory(max_bytes: int) -> int:

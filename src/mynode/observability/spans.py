@@ -23,7 +23,7 @@ from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.ids import NodeId
 from mynode.base.seldom import Seldom
 from mynode.observability.otlp import ExportError, post
-from mynode.session.standing import Standings
+from mynode.session.data import SessionRegistry
 from mynode.session.tracing import EXPLANATIONS, Mark, Point, Trace
 
 log = structlog.get_logger(__name__)
@@ -37,7 +37,7 @@ _COMMENT_CHARS: Final = 1_000
 """The comment is looked for only this close to the end of the statement."""
 
 
-async def export_spans(url: str, identity: NodeIdentity, standings: Standings, tracer: Tracer) -> None:
+async def export_spans(url: str, identity: NodeIdentity, registry: SessionRegistry, tracer: Tracer) -> None:
     """Post the traces of this node's sessions to `url`, until cancelled."""
     waiting: Inbox[tuple[Trace, Json]] = Inbox(TRACES_KEPT)
     seldom = Seldom()
@@ -47,14 +47,14 @@ async def export_spans(url: str, identity: NodeIdentity, standings: Standings, t
             log.warning(what, reason=reason, **left_out)
 
     def take(trace: Trace, sql: str) -> None:
-        if not waiting.post((trace, _root(sql, standings.statistics.counts_of(sql).text, trace.sqlstate))):
+        if not waiting.post((trace, _root(sql, registry.statistics.counts_of(sql).text, trace.sqlstate))):
             warn("traces dropped", "the collector is too slow")
 
     async def collect(trace: Trace, root: Json, spans: dict[NodeId, list[Json]]) -> None:
         for node, span in _spans(root, trace.marks(await tracer.collect(trace.proposals)), identity.node_id):
             spans.setdefault(node, []).append(span)
 
-    standings.traced = take
+    registry.traced = take
     while True:
         spans: dict[NodeId, list[Json]] = {}
         async with trio.open_nursery() as nursery:

@@ -238,7 +238,7 @@ class RaftCore:
             snapshot_index=0 if state.snapshot is None else state.snapshot.index,
         )
 
-    def nap_ticks(self) -> int:
+    def quiet_ticks(self) -> int:
         """How long an idle node can do without ticks: no election begins meanwhile, here or for lack of heartbeats."""
         timeout = self._state.config.election_ticks
         if self._leadership is not None:

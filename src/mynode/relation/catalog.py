@@ -298,7 +298,7 @@ def read_catalog(transaction: Transaction) -> None:
 def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
     """Note a change of the catalog, so that those who have read all of it conflict. Temporary schemas are exempt.
 
-    `transactions.schema_claims` decides which changes conflict with each other.
+    `transactions.schema_locks` decides which changes conflict with each other.
     """
     mark_if_new(transaction)
     if is_temporary(schema):

@@ -48,7 +48,7 @@ class StatementRequest(Frozen):
         timeout_ms: counts from the arrival at the node.
         floor: the newest version that the client has seen. The statement sees at least this version.
         transaction: the transaction that the client believes it is in: the sequence number of the statement that began
-            it, or 0 for none. `session.standing` adapts the session to it. None: not needed, as this client reads
+            it, or 0 for none. `session.data` adapts the session to it. None: not needed, as this client reads
             every reply.
         state: settings and prepared statements (`session.state`), for a node that may not know them; None if it does.
         more: more rows of parameters, for which the statement runs, too (`session.repeated`). The node can stop before

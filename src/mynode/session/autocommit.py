@@ -86,7 +86,7 @@ class Autocommit:
             newest, view = view, view_as_of(view, when, now)
             self._runner.check_past(request, parsed, view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
-        may_write = when is None and not self._runner.standing.state.settings.is_read_only
+        may_write = when is None and not self._runner.data.state.settings.is_read_only
         if may_write and not self._runner.only_reads(request, parsed, transaction):
             yield from self.write(request, parsed)
         else:
@@ -106,7 +106,7 @@ class Autocommit:
             yield runner.error(request, forgotten, retryable=True, version=newest.version)
             return
         finally:
-            runner.standing.locks.release_all()
+            runner.data.locks.release_all()
         if isinstance(outcome, _Done):
             if isinstance(outcome.result, WriteResult):
                 yield runner.done(request, outcome.result, outcome.version)
@@ -114,7 +114,7 @@ class Autocommit:
                 yield from runner.send(request, outcome.version, outcome.result.columns, outcome.result.again())
             return
         if isinstance(outcome, Committed) and outcome.replayed:
-            runner.standing.last_numbers.clear()  # A stored outcome does not say which numbers it took.
+            runner.data.last_numbers.clear()  # A stored outcome does not say which numbers it took.
         yield runner.final(request, outcome)
 
     def _settle(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
@@ -122,14 +122,14 @@ class Autocommit:
         runner, control = self._runner, write.parsed.control
         if isinstance(control, ast.AlterSystem) and control.name == HISTORY_RETENTION:
             return (yield from alter_retention(runner.session_id, write, control))
-        standing, deadlocks = runner.standing, 0
-        numbers, level = standing.last_numbers, Level.SERIALIZABLE
+        data, deadlocks = runner.data, 0
+        numbers, level = data.last_numbers, Level.SERIALIZABLE
         for attempt in count(1):
-            standing.last_numbers = numbers
+            data.last_numbers = numbers
             try:
                 outcome = yield from self._attempt(write, view, level, is_first=attempt == 1)
             except DeadlockError:
-                standing.locks.release_all()
+                data.locks.release_all()
                 if (deadlocks := deadlocks + 1) == _MOST_DEADLOCKS:
                     raise
                 outcome = None
@@ -137,10 +137,10 @@ class Autocommit:
                 raise SessionForgottenError("the session was idle for so long that the cluster has forgotten it")
             if outcome is not None:
                 return outcome
-            if runner.level_of(standing.isolation) is not Level.SERIALIZABLE:
+            if runner.level_of(data.isolation) is not Level.SERIALIZABLE:
                 level = Level.READ_COMMITTED  # One statement has one view anyway.
             elif attempt > 1:
-                yield from standing.locks.acquire(fences(write.touched))
+                yield from data.locks.acquire(fences(write.touched))
             view = yield from open_view(OpenFreshView())
         unreachable("the loop ends with an outcome")
 
@@ -164,8 +164,8 @@ class Autocommit:
             coordinator.skips_locks = transaction.notes.is_optimistic = is_first
             answer = yield from runner.locked(coordinator, partial(self._run, write), None)
         except IndexTooBigError as needed:
-            runner.standing.locks.release_all()
-            yield from IndexBuild(needed, transaction, self._random, runner.standing.locks).run()
+            runner.data.locks.release_all()
+            yield from IndexBuild(needed, transaction, self._random, runner.data.locks).run()
             return None
         except (DeadlockError, LockNotAvailableError):
             raise

@@ -22,7 +22,7 @@ from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLock
 from mynode.transactions.advisory import AdvisoryLocks
 
 if TYPE_CHECKING:
-    from mynode.session.standing import Standing
+    from mynode.session.data import SessionData
 
 PIDS_PER_NODE: Final = 2**15
 """Node 1 has the process ids below this number, node 2 the next ones, and so on. All fit into an INTEGER."""
@@ -77,13 +77,13 @@ class Backends:
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
-    def new(self, standing: Standing) -> Backend:
+    def new(self, data: SessionData) -> Backend:
         """The backend of a new session. Process ids go round, so that one is reused as late as possible."""
         while True:
             self._newest = self._newest % (PIDS_PER_NODE - 1) + 1
             pid = (self.node_id - 1) * PIDS_PER_NODE + self._newest
             if pid not in self.by_pid:
-                self.by_pid[pid] = Backend(self, standing, pid)
+                self.by_pid[pid] = Backend(self, data, pid)
                 return self.by_pid[pid]
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
@@ -121,9 +121,9 @@ class Backend:
         began, client_host: when the session began, and where its client is.
     """
 
-    def __init__(self, backends: Backends, standing: Standing, pid: int) -> None:
+    def __init__(self, backends: Backends, data: SessionData, pid: int) -> None:
         self._backends = backends
-        self._standing = standing
+        self._data = data
         self._listener: Listener | None = None
         self.pid = pid
         self.sql = ""
@@ -152,7 +152,7 @@ class Backend:
         """A PostgreSQL connection closes when it gets the signal. A session of MyNode's own client goes on, as it does
         after the loss of its node, without its transaction, its advisory locks and its channels.
         """
-        why, advisory = ShuttingDownError(message), self._standing.advisory
+        why, advisory = ShuttingDownError(message), self._data.advisory
         advisory.is_lost = advisory.since is not None
         self.roll_back()
         if self._listener is not None:
@@ -167,15 +167,15 @@ class Backend:
             raise OperationRefusedError(
                 "advisory locks need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
             )
-        return self._standing.advisory
+        return self._data.advisory
 
     def unlock_all(self) -> None:
         """See `AdvisoryLocks.unlock_all`."""
-        self._standing.advisory.unlock_all()
+        self._data.advisory.unlock_all()
 
     def lose_advisory_locks(self, before: float) -> None:
         """Terminate the session if it holds advisory locks for which it has asked before this version."""
-        advisory = self._standing.advisory
+        advisory = self._data.advisory
         if advisory.since is not None and advisory.since < before and advisory.is_holding and not advisory.is_lost:
             self.cancel()
             self.terminate("terminating connection because the session has lost its advisory locks")
@@ -184,10 +184,10 @@ class Backend:
 
     def row(self, now: datetime, query_chars: int) -> BackendRow:
         """The session's row."""
-        standing = self._standing
+        data = self._data
         started = now - timedelta(seconds=self.elapsed_s()) if self.sql else None
-        state, changed, wait = _STATES[standing.transaction_status], started, ("Client", "ClientRead")
-        in_transaction_since = None if standing.block is None else standing.block.now
+        state, changed, wait = _STATES[data.transaction_status], started, ("Client", "ClientRead")
+        in_transaction_since = None if data.block is None else data.block.now
         if self.is_running:
             effect = self.effect()
             kind, name = _WAIT_EVENTS.get(type(effect).__name__, ("", ""))
@@ -197,9 +197,9 @@ class Backend:
             changed = started + timedelta(seconds=self.took_s)
         return BackendRow(
             pid=self.pid,
-            datname=standing.database,
-            usename=standing.user,
-            application_name=standing.get("application_name")[:MAX_IDENTIFIER_BYTES],
+            datname=data.database,
+            usename=data.user,
+            application_name=data.get("application_name")[:MAX_IDENTIFIER_BYTES],
             client_addr=self.client_host,
             backend_start=_us(self.began),
             xact_start=_us(in_transaction_since),
@@ -244,7 +244,7 @@ class Backend:
             raise OperationRefusedError(
                 "notifications need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
             )
-        if self._standing.block is None and not transaction.record_reads:
+        if self._data.block is None and not transaction.record_reads:
             raise FeatureNotSupportedError(
                 "this query cannot send a notification, because it runs as a plain read",
                 hint="Run it in a transaction.",
@@ -254,37 +254,37 @@ class Backend:
     def listen(self, channel: Channel) -> None:
         """Run LISTEN."""
         self._forget_ended()
-        standing = self._standing
-        standing.use(standing.state.settings.listening(channel))
+        data = self._data
+        data.use(data.state.settings.listening(channel))
         self._listener = self._listener or Listener(self._backends.listeners, self.send)
         self._listener.collect(channel)
 
     def unlisten(self, name: str | None) -> None:
         """Run UNLISTEN, for all channels if `name` is None."""
-        settings = self._standing.state.settings
+        settings = self._data.state.settings
         if settings.channels:
             kept = frozenset(channel for channel in settings.channels if name not in (None, channel[1]))
-            self._standing.use(replace(settings, channels=kept))
+            self._data.use(replace(settings, channels=kept))
 
     def channels(self) -> list[str]:
         """The names of the channels on which the session listens, as of its last commit."""
         self._forget_ended()
-        block = self._standing.block
-        return sorted(name for _, name in (self._standing.state if block is None else block).settings.channels)
+        block = self._data.block
+        return sorted(name for _, name in (self._data.state if block is None else block).settings.channels)
 
     def settle(self) -> None:
         """Call this before each final reply. It passes on the notifications that have waited for a transaction."""
         if self._listener is not None:
             self._forget_ended()
         if self._listener is not None:
-            standing = self._standing
-            self._listener.settle(standing.state.settings.channels if standing.block is None else None)
+            data = self._data
+            self._listener.settle(data.state.settings.channels if data.block is None else None)
 
     def _forget_ended(self) -> None:
         """A listener that has ended takes the session's channels with it, also those that a rollback restores."""
         if self._listener is not None and self._listener.has_ended:
-            if self._standing.block is not None:
-                self._standing.block.settings = replace(self._standing.block.settings, channels=frozenset())
+            if self._data.block is not None:
+                self._data.block.settings = replace(self._data.block.settings, channels=frozenset())
             self._listener = None
             self.unlisten(None)
 

@@ -49,8 +49,8 @@ from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
 from mynode.session.api import StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
+from mynode.session.data import SessionData
 from mynode.session.short import NeedsSessionError, Shortcut
-from mynode.session.standing import Standing
 from mynode.session.steps import encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
@@ -85,19 +85,19 @@ class Batches:
         self._engine = engine
         self._now = now
         self._random = random
-        self._contexts: RecentlyUsed[bytes, Standing] = RecentlyUsed(BATCH_CONTEXTS)
+        self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
     def begin(self, view: ReadView) -> Batch:
         """An empty batch on this view."""
         shortcut = Shortcut(self._engine, Transaction(view), self._now(), self._now, self._random)
-        return Batch(shortcut, self._engine, self._standing)
+        return Batch(shortcut, self._engine, self._data)
 
-    def _standing(self, context: bytes) -> Standing:
-        standing = self._contexts.get(context)
-        if standing is None:
-            standing = Standing.of_context(context)
-            self._contexts.put(context, len(context), standing)
-        return standing
+    def _data(self, context: bytes) -> SessionData:
+        data = self._contexts.get(context)
+        if data is None:
+            data = SessionData.of_context(context)
+            self._contexts.put(context, len(context), data)
+        return data
 
 
 class Batch:
@@ -106,10 +106,10 @@ class Batch:
     Invariant: a job that does not become a member leaves nothing behind, except in the read set.
     """
 
-    def __init__(self, shortcut: Shortcut, engine: SqlEngine, standing_of: Callable[[bytes], Standing]) -> None:
+    def __init__(self, shortcut: Shortcut, engine: SqlEngine, data_of: Callable[[bytes], SessionData]) -> None:
         self._shortcut = shortcut
         self._engine = engine
-        self._standing_of = standing_of
+        self._data_of = data_of
         self._transaction = shortcut.transaction
         self._members: dict[SessionId, Member] = {}
         self._result_bytes = self._deletions = 0
@@ -215,16 +215,16 @@ class Batch:
 
     def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
         """The encoded result of the statement, or its error if that is due to nothing but the data."""
-        standing, transaction = self._standing_of(job.context), self._transaction
+        data, transaction = self._data_of(job.context), self._transaction
         parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
         request = StatementRequest(
             *(job.session, job.sequence, job.sql, parameters, 0, False, job.floor),
             parameter_types=job.parameter_types,
             known_columns=job.known_columns,
         )
-        transaction.database = find_database(transaction, standing.database)
+        transaction.database = find_database(transaction, data.database)
         try:
-            result = encode_result(self._shortcut.run(standing, request, numbers, may_write=True))
+            result = encode_result(self._shortcut.run(data, request, numbers, may_write=True))
         except SqlError as error:
             if isinstance(error, ProgramLimitExceededError) or error.sqlstate[:2] not in ("22", "23"):
                 raise

@@ -16,7 +16,7 @@ class BatchedStatement(Frozen, tag=1):
     Attributes:
         floor: as in `TransactionCommand`.
         parameters: encoded by `values.packing.pack`.
-        context: the session's user and settings; see `Standing.context`.
+        context: the session's user and settings; see `SessionData.context`.
     """
 
     session: SessionId

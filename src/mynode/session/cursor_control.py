@@ -21,16 +21,16 @@ from mynode.sql.syntax.ast import FetchFrom
 class CursorControl:
     """Runs the cursor statements of one session."""
 
-    __slots__ = ("_cursors", "_runner", "_standing")
+    __slots__ = ("_cursors", "_data", "_runner")
 
     def __init__(self, runner: Runner) -> None:
         self._runner = runner
-        self._standing = runner.standing
-        self._cursors = runner.standing.cursors
+        self._data = runner.data
+        self._cursors = runner.data.cursors
 
     def run(self, request: StatementRequest, parsed: ParsedStatement, control: ast.CursorControl) -> Steps[None]:
         """Run DECLARE, FETCH, MOVE or CLOSE."""
-        self._standing.check_usable()
+        self._data.check_usable()
         match control:
             case ast.DeclareCursor():
                 yield from self._declare(request, parsed, control)
@@ -51,7 +51,7 @@ class CursorControl:
 
     def _declare(self, request: StatementRequest, parsed: ParsedStatement, control: ast.DeclareCursor) -> Steps[None]:
         self._cursors.check_free(control.name)
-        query, block = query_of(parsed, control), self._standing.block
+        query, block = query_of(parsed, control), self._data.block
         if block is not None:
             cursor = yield from self._open(request, query, block)
             cursor.holds, cursor.scrolls = control.holds, control.scrolls

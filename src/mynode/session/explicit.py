@@ -51,11 +51,11 @@ _NOT_ACTIVE: Final = "there is no transaction in progress"
 class ExplicitTransactions:
     """Runs the explicit transactions of one session, one after another."""
 
-    __slots__ = ("_runner", "_standing")
+    __slots__ = ("_data", "_runner")
 
     def __init__(self, runner: Runner) -> None:
         self._runner = runner
-        self._standing = runner.standing
+        self._data = runner.data
 
     def run(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:
         """Run a statement in the open transaction."""
@@ -94,8 +94,8 @@ class ExplicitTransactions:
         """Run BEGIN, COMMIT, ROLLBACK or a savepoint statement. For warnings that can be errors, see `_in_vain`."""
         match control:
             case ast.Begin():
-                if self._standing.block is not None:
-                    self._standing.check_usable()
+                if self._data.block is not None:
+                    self._data.check_usable()
                     yield self._in_vain(request, "BEGIN", ActiveTransactionError(_ACTIVE))
                     return
                 self.begin(request.sequence, control.isolation, control.is_read_only)
@@ -103,26 +103,26 @@ class ExplicitTransactions:
             case ast.Commit(chains=chains):
                 yield from self._commit(request, chains)
             case ast.Rollback(chains=chains):
-                block = self._standing.block_for("ROLLBACK AND CHAIN") if chains else self._standing.block
+                block = self._data.block_for("ROLLBACK AND CHAIN") if chains else self._data.block
                 notices = () if block is not None else (_warning(NoActiveTransactionError(_NOT_ACTIVE)),)
-                self._standing.end_block()
+                self._data.end_block()
                 self._continue(block, chains)
                 completion = Completion("ROLLBACK", -1, notices=notices)
                 yield self._runner.done(request, WriteResult(completion), request.floor)
             case ast.Savepoint(name=name):
-                block = self._standing.block_for("SAVEPOINT")
+                block = self._data.block_for("SAVEPOINT")
                 block.check_usable()
                 if block.coordinator is None:
                     yield from self._runner.opened(block, takes_snapshot=False)
-                block.savepoint(name, self._standing.state.settings)
+                block.savepoint(name, self._data.state.settings)
                 yield self._runner.done(request, WriteResult(Completion("SAVEPOINT", -1)), request.floor)
             case ast.RollbackTo(name=name):
-                block = self._standing.block_for("ROLLBACK TO SAVEPOINT")
-                self._standing.use(block.rollback_to(name))
-                self._standing.cursors.rollback_to(block.savepoints - 1)
+                block = self._data.block_for("ROLLBACK TO SAVEPOINT")
+                self._data.use(block.rollback_to(name))
+                self._data.cursors.rollback_to(block.savepoints - 1)
                 yield self._runner.done(request, WriteResult(Completion("ROLLBACK", -1)), request.floor)
             case ast.Release(name=name):
-                block = self._standing.block_for("RELEASE SAVEPOINT")
+                block = self._data.block_for("RELEASE SAVEPOINT")
                 block.check_usable()
                 block.release(name)
                 yield self._runner.done(request, WriteResult(Completion("RELEASE", -1)), request.floor)
@@ -131,10 +131,10 @@ class ExplicitTransactions:
 
     def begin(self, number: int, isolation: str | None = None, is_read_only: bool | None = None) -> None:
         """Begin a transaction, with the sequence number of its BEGIN. The settings supply the modes that are None."""
-        settings = self._standing.state.settings
+        settings = self._data.state.settings
         block = TransactionBlock(number, is_read_only=settings.is_read_only, now=self._runner.now(), settings=settings)
         block.set_modes(isolation, is_read_only)
-        self._standing.block = block
+        self._data.block = block
 
     def _continue(self, ended: TransactionBlock | None, chains: bool) -> None:
         """After COMMIT AND CHAIN, begin a transaction like the one that has ended.
@@ -157,12 +157,12 @@ class ExplicitTransactions:
 
     def _commit(self, request: StatementRequest, chains: bool) -> Steps[None]:
         """Commit and end the transaction. After any error except 40003 (outcome unknown), it is rolled back."""
-        holding = self._standing.cursors.take_holding()
-        block, settings = self._standing.block, self._standing.end_block(keeps_locks=True)
+        holding = self._data.cursors.take_holding()
+        block, settings = self._data.block, self._data.end_block(keeps_locks=True)
         try:
             reply = yield from self._end(request, block, settings, holding, chains)
         finally:
-            self._standing.locks.release_all()
+            self._data.locks.release_all()
         yield reply
 
     def _end(
@@ -175,7 +175,7 @@ class ExplicitTransactions:
     ) -> Steps[Emit]:
         if request.is_retry and request.transaction != 0 and (block is None or not block.can_time_out):
             if chains:
-                self._standing.block = TransactionBlock.lost(request.transaction or 0, self._standing.state.settings)
+                self._data.block = TransactionBlock.lost(request.transaction or 0, self._data.state.settings)
             return (yield from self._settle_commit(request))
         if block is None and chains:
             raise NoActiveTransactionError("COMMIT AND CHAIN can only be used in transaction blocks")
@@ -197,7 +197,7 @@ class ExplicitTransactions:
             version = outcome.version
         elif coordinator is not None:
             version = coordinator.transaction.version
-        self._standing.commit(settings, holding)
+        self._data.commit(settings, holding)
         self._continue(block, chains)
         return self._runner.done(request, COMMITTED, version)
 
@@ -209,7 +209,7 @@ class ExplicitTransactions:
         self, request: StatementRequest, block: TransactionBlock, coordinator: Coordinator, submission: Submission
     ) -> Steps[Committed | Refused]:
         yield from self._runner.check_deferred(block)
-        if self._standing.temporary is not None:
+        if self._data.temporary is not None:
             self._runner.before_commit((yield from self._runner.opened(block)).transaction)
         try:
             outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)

@@ -45,7 +45,7 @@ from mynode.session.steps import Steps, WriteResult, encode_result, open_view
 from mynode.transactions.coordinator import Coordinator, Level, Submission
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.needed_locks import needs_of
-from mynode.transactions.schema_claims import SchemaGuard
+from mynode.transactions.schema_locks import SchemaGuard
 
 _DONE: Final = WriteResult(Completion("", -1))
 

@@ -37,11 +37,11 @@ from mynode.session.api import (
 )
 from mynode.session.as_of import view_again
 from mynode.session.cursors import Cursor, query_of
+from mynode.session.data import SessionData
 from mynode.session.databases import change_databases
 from mynode.session.effects import Emit, OpenFreshView, OpenView
 from mynode.session.repeated import repeated
 from mynode.session.settings import shown_columns
-from mynode.session.standing import Standing
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
@@ -85,11 +85,11 @@ class Runner:
     Attributes:
         session_id: identifies the session in all messages and in the outcome table.
         now: the wall clock.
-        standing: the session's transaction and state. Each final reply reports them.
+        data: the session's transaction and state. Each final reply reports them.
         submission: that of the last statement that was sent to the log or to the batcher.
     """
 
-    __slots__ = ("_engine", "_random", "now", "session_id", "standing", "submission")
+    __slots__ = ("_engine", "_random", "data", "now", "session_id", "submission")
 
     def __init__(
         self,
@@ -98,11 +98,11 @@ class Runner:
         engine: SqlEngine,
         now: Callable[[], datetime],
         random: Random,
-        standing: Standing,
+        data: SessionData,
     ) -> None:
         self.session_id = session_id
         self.now = now
-        self.standing = standing
+        self.data = data
         self.submission = Submission(session_id, 0, 0)
         self._engine = engine
         self._random = random
@@ -116,7 +116,7 @@ class Runner:
             view = yield from open_view(OpenFreshView())
             transaction = self.transaction(view, record_reads=not block.is_read_only)
             coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
-            coordinator.skips_locks = not self.standing.state.settings.has_levels  # as in the release without locks
+            coordinator.skips_locks = not self.data.state.settings.has_levels  # as in the release without locks
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
             view = yield from open_view(OpenFreshView())
             if not coordinator.move_to(view) and coordinator.transaction.record_reads:
@@ -124,9 +124,9 @@ class Runner:
             block.see(view)
         elif not block.holds_view:
             block.see((yield from view_again(coordinator.transaction)))
-        coordinator.may_move = not (block.has_snapshot and self.standing.cursors)
-        if self.standing.advisory.is_granted:
-            view = yield from self.standing.advisory.view_of_grant()
+        coordinator.may_move = not (block.has_snapshot and self.data.cursors)
+        if self.data.advisory.is_granted:
+            view = yield from self.data.advisory.view_of_grant()
             if coordinator.level is Level.SERIALIZABLE and coordinator.move_to(view):
                 block.see(view)
         block.has_snapshot |= takes_snapshot
@@ -134,12 +134,12 @@ class Runner:
 
     def level_of(self, isolation: str) -> Level:
         """The level that a transaction gets if it asks for this one."""
-        return _LEVELS.get(isolation, Level.READ_COMMITTED) if self.standing.state.settings.has_levels else _STRONGEST
+        return _LEVELS.get(isolation, Level.READ_COMMITTED) if self.data.state.settings.has_levels else _STRONGEST
 
     def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
         """The coordinator for a new transaction."""
-        standing = self.standing
-        return Coordinator(transaction, level, standing.locks, self._engine.committed_catalog, standing.advisory)
+        data = self.data
+        return Coordinator(transaction, level, data.locks, self._engine.committed_catalog, data.advisory)
 
     def submission_of(self, request: StatementRequest, floor: Version) -> Submission:
         """The statement's submission. If it has come back from the batcher, it has one already."""
@@ -154,14 +154,14 @@ class Runner:
     def transaction(self, view: ReadView, *, record_reads: bool = True) -> Transaction:
         """A new transaction in the session's database. Raises `InvalidCatalogNameError` if the database was dropped."""
         transaction = Transaction(view, record_reads=record_reads)
-        if (database := self.standing.database) != FIRST_NAME:
+        if (database := self.data.database) != FIRST_NAME:
             transaction.database = find_database(transaction, database)
         return transaction
 
     def source(self) -> Steps[Transaction]:
         """The transaction for a read-only statement: the open transaction, or a new one on a fresh view."""
-        if self.standing.block is not None:
-            return (yield from self.opened(self.standing.block)).transaction
+        if self.data.block is not None:
+            return (yield from self.opened(self.data.block)).transaction
         return self.transaction((yield from open_view(OpenFreshView())), record_reads=False)
 
     def check_deferred(self, block: TransactionBlock) -> Steps[None]:
@@ -184,22 +184,22 @@ class Runner:
         block: TransactionBlock | None,
     ) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
-        standing = self.standing
-        numbers, state = standing.last_numbers, standing.state
+        data = self.data
+        numbers, state = data.last_numbers, data.state
         deferral = None if block is None else block.deferral.snapshot()
         runs = 0
 
         def run(transaction: Transaction) -> T:
             nonlocal runs
             runs += 1
-            standing.last_numbers = numbers.copy()
-            if standing.advisory.is_used:
-                standing.advisory.run_again()
+            data.last_numbers = numbers.copy()
+            if data.advisory.is_used:
+                data.advisory.run_again()
             if runs > 1 and block is not None and deferral is not None:
                 block.deferral = deferral.snapshot()
-            if standing.state is not state:
-                standing.state = state
-                standing.set_variables()
+            if data.state is not state:
+                data.state = state
+                data.set_variables()
             return work(transaction)
 
         return coordinator.run(run)
@@ -212,7 +212,7 @@ class Runner:
 
     def before_commit(self, transaction: Transaction) -> None:
         """Carry out the ON COMMIT of the session's temporary tables. The transaction is proposed next."""
-        schema = self.standing.temporary
+        schema = self.data.temporary
         if schema is not None and transaction.writes:
             before_commit(transaction, self._engine.catalog(transaction), schema)
 
@@ -226,7 +226,7 @@ class Runner:
                 server.
         """
         if not isinstance(parsed.control, ast.TransactionControl):  # drivers prepare the ROLLBACK of a failed block
-            self.standing.check_usable()
+            self.data.check_usable()
         columns: tuple[ColumnInfo, ...] = ()
         types: tuple[SqlType, ...] = ()
         if parsed.control is None:
@@ -241,7 +241,7 @@ class Runner:
             statement = self._engine.called(self._prepare(parsed.control), parsed.control)
             _, columns = self._engine.describe(statement, source, ())
         elif isinstance(parsed.control, ast.Fetch) and not parsed.control.moves:
-            columns = self.standing.cursors.find(parsed.control.cursor).columns
+            columns = self.data.cursors.find(parsed.control.cursor).columns
         elif isinstance(parsed.control, ast.DeclareCursor):
             source = yield from self.source()
             types, _ = self._engine.describe(query_of(parsed, parsed.control), source, declared)
@@ -257,8 +257,8 @@ class Runner:
         After `PREPARE add AS INSERT INTO t VALUES ($1, $2)`, `EXECUTE add(1 + 1, 'x')` becomes this INSERT with (2,
         'x').
         """
-        self.standing.check_usable()
-        prepare, block = self._prepare(call), self.standing.block
+        self.data.check_usable()
+        prepare, block = self._prepare(call), self.data.block
         if block is None:
             transaction = self.transaction((yield from open_view(OpenView(request.floor))), record_reads=False)
         else:
@@ -269,20 +269,20 @@ class Runner:
         return replace(request, sql=statement.text, parameters=values, parameter_types=()), statement
 
     def _prepare(self, call: ast.Execute) -> ParsedStatement:
-        return self._engine.parse(self.standing.state.text_of(call.name))
+        return self._engine.parse(self.data.state.text_of(call.name))
 
     def _context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
-        if self.standing.advisory.is_used:
-            self.standing.advisory.check(transaction.view)
-        numbers = Numbers(self._engine.numbers, self.standing.last_numbers)  # an aborted run gives its numbers back
-        block = self.standing.block
-        is_plain = self.standing.temporary is None and transaction.database == FIRST_DATABASE
+        if self.data.advisory.is_used:
+            self.data.advisory.check(transaction.view)
+        numbers = Numbers(self._engine.numbers, self.data.last_numbers)  # an aborted run gives its numbers back
+        block = self.data.block
+        is_plain = self.data.temporary is None and transaction.database == FIRST_DATABASE
         shares_ids = is_plain and transaction.notes.is_optimistic
         transaction.take_id = None if shares_ids else numbers.take_id
         return ExecutionContext(
             *(transaction, parameters, now, self._random, self.now),
             numbers=numbers,
-            settings=self.standing,
+            settings=self.data,
             deferral=None if block is None else block.deferral,
         )
 
@@ -322,7 +322,7 @@ class Runner:
         """
         if isinstance(parsed.control, ast.AlterSystem):
             return Collected(alter_system(transaction, parsed.control, self._engine.catalog(transaction)).completion)
-        if self.standing.block is None and self.standing.state.settings.is_read_only:
+        if self.data.block is None and self.data.state.settings.is_read_only:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             catalog = self._engine.catalog(transaction)
@@ -375,8 +375,8 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> tuple[Execution, PreparedStatement]:
         prepared = self._prepared(request, parsed, transaction)
-        if self.standing.tracing is not None:
-            self.standing.tracing.mark(Point.PLANNED)
+        if self.data.tracing is not None:
+            self.data.tracing.mark(Point.PLANNED)
         run = prepared.run(self._context(transaction, request.parameters, now))
         if request.more and isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete):
             known = {python_types(request.parameters): prepared}
@@ -424,7 +424,7 @@ class Runner:
             retryable: whether the client can send this statement again. In a transaction it cannot: the transaction has
                 failed, or has ended.
         """
-        error.notices = self.standing.state.settings.wanted(error.notices)
+        error.notices = self.data.state.settings.wanted(error.notices)
         info = ErrorInfo.of(error, retryable=retryable)
         return Emit(self.last_reply(request, request.floor if version is None else version, error=info))
 
@@ -446,16 +446,16 @@ class Runner:
         error: ErrorInfo | None = None,
     ) -> StatementReply:
         """The last part of a reply. It reports the session's transaction and state after the statement."""
-        standing = self.standing
-        if standing.block is None and standing.state.settings.local:
-            standing.use(standing.state.settings.without_local())  # The statement has called set_config(…, true).
-        if standing.advisory.is_used:
+        data = self.data
+        if data.block is None and data.state.settings.local:
+            data.use(data.state.settings.without_local())  # The statement has called set_config(…, true).
+        if data.advisory.is_used:
             if completion is not None:
-                warnings = tuple(Notice(text, "01000", "WARNING") for text in standing.advisory.warnings)
+                warnings = tuple(Notice(text, "01000", "WARNING") for text in data.advisory.warnings)
                 completion = replace(completion, notices=completion.notices + warnings)
-            standing.settle_advisory_locks()
+            data.settle_advisory_locks()
         if completion is not None and completion.notices:
-            completion = replace(completion, notices=standing.state.settings.wanted(completion.notices))
+            completion = replace(completion, notices=data.state.settings.wanted(completion.notices))
         return StatementReply(
             self.session_id,
             request.sequence,
@@ -464,10 +464,10 @@ class Runner:
             rows=rows,
             completion=completion,
             error=error,
-            transaction=standing.transaction_status,
-            state=standing.news(),
-            timeout_ms=standing.timeout_ms,
-            reported=standing.reported,
+            transaction=data.transaction_status,
+            state=data.news(),
+            timeout_ms=data.timeout_ms,
+            reported=data.reported,
         )
 
 

@@ -19,7 +19,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import changes_catalog
 from mynode.relation.counters import Numbers
 from mynode.session.api import Row, StatementRequest, check_columns
-from mynode.session.standing import Standing
+from mynode.session.data import SessionData
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
@@ -58,23 +58,23 @@ class Shortcut:
         self._plans: dict[str, tuple[object, PreparedStatement]] = {}
         """The plans that have run here, by text, each after everything on which it depends except the catalog."""
 
-    def run(self, standing: Standing, request: StatementRequest, numbers: Numbers, *, may_write: bool) -> WriteResult:
+    def run(self, data: SessionData, request: StatementRequest, numbers: Numbers, *, may_write: bool) -> WriteResult:
         """The result of a query or, if `may_write`, of an INSERT, UPDATE or DELETE.
 
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its writes.
         """
-        return standing.variables().run(without_pause, self._run, standing, request, numbers, may_write)
+        return data.variables().run(without_pause, self._run, data, request, numbers, may_write)
 
-    def _run(self, standing: Standing, request: StatementRequest, numbers: Numbers, may_write: bool) -> WriteResult:
+    def _run(self, data: SessionData, request: StatementRequest, numbers: Numbers, may_write: bool) -> WriteResult:
         transaction = self.transaction
         now, random, clock = self._surroundings
         context = ExecutionContext(
             transaction, request.parameters, now, random, clock, numbers=numbers, settings=NO_SETTINGS
         )
-        if standing.block is not None:
-            context.deferral = standing.block.deferral
+        if data.block is not None:
+            context.deferral = data.block.deferral
         types = python_types(request.parameters)
-        key = (types, request.parameter_types, request.known_columns, standing.meaning, transaction.database)
+        key = (types, request.parameter_types, request.known_columns, data.meaning, transaction.database)
         known = self._plans.get(request.sql)
         size_bytes = transaction.writes.size_bytes
         if known is not None and known[0] == key:
@@ -95,7 +95,7 @@ class Shortcut:
                     break
         except StopIteration as stop:
             is_small = transaction.writes.size_bytes - size_bytes <= SHORT_WRITES_BYTES
-            if is_small and not stop.value.notices and (standing.block or not changes_catalog(transaction)):
+            if is_small and not stop.value.notices and (data.block or not changes_catalog(transaction)):
                 return WriteResult(stop.value, prepared.columns, rows)
         raise NeedsSessionError("the statement returns or writes too much")
 

@@ -74,11 +74,11 @@ class ShortStatements:
     has left nothing behind but a read set, and `Runner.submission` tells whether a batch may still commit it.
     """
 
-    __slots__ = ("_engine", "_explicit", "_no_numbers", "_random", "_runner", "_standing")
+    __slots__ = ("_data", "_engine", "_explicit", "_no_numbers", "_random", "_runner")
 
     def __init__(self, runner: Runner, explicit: ExplicitTransactions, engine: SqlEngine, random: Random) -> None:
         self._runner = runner
-        self._standing = runner.standing
+        self._data = runner.data
         self._explicit = explicit
         self._engine = engine
         self._random = random
@@ -86,13 +86,13 @@ class ShortStatements:
 
     def run(self, request: StatementRequest, counts: StatementCounts, shared: SharedReads) -> ShortSteps:
         """The steps of a statement. They return its only reply, or None if it must run alone."""
-        block = self._standing.block
+        block = self._data.block
         try:
-            if self._standing.needs_defaults and block is None:
+            if self._data.needs_defaults and block is None:
                 view = yield from open_view(OpenView(request.floor))
-                self._standing.take_defaults(view, self._engine.catalog(view))
-                self._standing.locks.timeout_ms = self._standing.state.settings.lock_timeout_ms
-                if self._standing.is_tracing:
+                self._data.take_defaults(view, self._engine.catalog(view))
+                self._data.locks.timeout_ms = self._data.state.settings.lock_timeout_ms
+                if self._data.is_tracing:
                     return None
             if block is None and counts.kind == "select":
                 view = yield from open_view(_FRESH)
@@ -111,7 +111,7 @@ class ShortStatements:
             if self._runner.is_unsure(request):
                 return None
             if request.sql in ENDS:
-                self._standing.end_block()
+                self._data.end_block()
             elif block is not None:
                 block.fail()
             return self._runner.error(request, error, retryable=error.retryable and block is None).reply
@@ -128,26 +128,24 @@ class ShortStatements:
     def _read(
         self, request: StatementRequest, counts: StatementCounts, view: ReadView, shared: SharedReads
     ) -> StatementReply | None:
-        standing = self._standing
-        shortcut = shared.get(database := standing.database)
+        data = self._data
+        shortcut = shared.get(database := data.database)
         if shortcut is None or shortcut.transaction.view is not view:
             shortcut = shared[database] = self._shortcut(self._runner.transaction(view, record_reads=False), None)
         try:
-            return self._reply(
-                request, shortcut.run(standing, request, self._no_numbers, may_write=False), view.version
-            )
+            return self._reply(request, shortcut.run(data, request, self._no_numbers, may_write=False), view.version)
         except MyNodeError:
             counts.has_failed()
             return None
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        standing = self._standing
-        context = standing.context()
+        data = self._data
+        context = data.context()
         try:
             parameters = pack(request.parameters)
         except (OverflowError, TypeError, ValueError):
             return None
-        if len(parameters) + len(context) > SHORT_PARAMETER_BYTES or standing.state.settings.is_read_only:
+        if len(parameters) + len(context) > SHORT_PARAMETER_BYTES or data.state.settings.is_read_only:
             return None
         # A client's very first statement knows no version yet, and the newest view contains no attempt at it.
         floor = request.floor or (yield from open_view(_NEWEST)).version
@@ -159,20 +157,20 @@ class ShortStatements:
         answer = None
         try:
             while isinstance(answer := (yield from _in_batch(job, submission)), Blocked):
-                yield from standing.locks.acquire(answer.locks, again=True, is_batched=True)
+                yield from data.locks.acquire(answer.locks, again=True, is_batched=True)
         except DeadlockError:
             return None
         finally:
-            standing.locks.release_all(is_committed=isinstance(answer, Settled) and answer.numbers is not None)
+            data.locks.release_all(is_committed=isinstance(answer, Settled) and answer.numbers is not None)
         if not isinstance(answer, Settled):
             if isinstance(answer, Returned) and answer.is_unfit:
                 counts.has_failed()
             return None
         if answer.numbers is None:
-            standing.last_numbers.clear()
+            data.last_numbers.clear()
         for sequence, number in (answer.numbers or {}).items():
-            standing.last_numbers.pop(sequence, None)
-            standing.last_numbers[sequence] = number
+            data.last_numbers.pop(sequence, None)
+            data.last_numbers[sequence] = number
         result = _decode_tag(answer.result) if answer.result[:1] == b"\x92" else decode_result(answer.result)
         if isinstance(result, MyNodeError):
             raise result
@@ -203,24 +201,24 @@ class ShortStatements:
         may_write: bool,
         transaction: Transaction,
     ) -> WriteResult:
-        standing = self._standing
-        numbers = Numbers(self._engine.numbers, standing.last_numbers.copy()) if may_write else self._no_numbers
+        data = self._data
+        numbers = Numbers(self._engine.numbers, data.last_numbers.copy()) if may_write else self._no_numbers
         try:
-            result = self._shortcut(transaction, block).run(standing, request, numbers, may_write=may_write)
+            result = self._shortcut(transaction, block).run(data, request, numbers, may_write=may_write)
         except MyNodeError as error:
             numbers.give_back()
             counts.has_failed()
             raise NeedsSessionError("the statement has failed, or is not short") from error
         if may_write:
-            standing.last_numbers = numbers.last
+            data.last_numbers = numbers.last
         return result
 
     def _end(self, request: StatementRequest, block: TransactionBlock) -> ShortSteps:
-        standing, coordinator = self._standing, block.coordinator
+        data, coordinator = self._data, block.coordinator
         if request.sql in _ROLLBACKS:
-            standing.end_block()
+            data.end_block()
             return self._reply(request, ROLLED_BACK, request.floor)
-        if block.deferral.has_notes or standing.cursors:
+        if block.deferral.has_notes or data.cursors:
             return None
         version = request.floor if coordinator is None else coordinator.transaction.version
         if coordinator is not None and coordinator.transaction.writes:
@@ -229,7 +227,7 @@ class ShortStatements:
                 return None
             if not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
                 return None
-            if standing.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
+            if data.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
                 return None  # It must hear itself before its reply, and a batcher can answer before this node applies.
             submission = self._explicit.submission_of(request, coordinator)
             command = yield from command_of(submission, (yield from coordinator.final()), ENCODED_COMMIT)
@@ -241,8 +239,8 @@ class ShortStatements:
             if not isinstance(answer, Settled) or answer.result != ENCODED_COMMIT:
                 return None
             version = answer.version
-            standing.locks.release_all(is_committed=answer.numbers is not None)
-        standing.use(standing.end_block())
+            data.locks.release_all(is_committed=answer.numbers is not None)
+        data.use(data.end_block())
         return self._reply(request, COMMITTED, version)
 
 

@@ -50,39 +50,39 @@ class StateControl:
     A rollback undoes SET, but not PREPARE, as in PostgreSQL.
     """
 
-    __slots__ = ("_autocommit", "_engine", "_runner", "_standing")
+    __slots__ = ("_autocommit", "_data", "_engine", "_runner")
 
     def __init__(self, runner: Runner, autocommit: Autocommit, engine: SqlEngine) -> None:
         self._runner = runner
         self._autocommit = autocommit
         self._engine = engine
-        self._standing = runner.standing
+        self._data = runner.data
 
     def run(self, request: StatementRequest, parsed: ParsedStatement, control: ast.StateControl) -> Steps[None]:
         """Run one of these statements."""
-        self._standing.check_usable()
-        self._standing.tracing = None  # SHOW TRACE reports on the previous statement
+        self._data.check_usable()
+        self._data.tracing = None  # SHOW TRACE reports on the previous statement
         match control:
             case ast.Prepare(name=name):
-                state = self._standing.state.with_prepared(name, parsed.text)
+                state = self._data.state.with_prepared(name, parsed.text)
                 source = yield from self._runner.source()
                 self._engine.check_prepared(parsed, source)
-                self._standing.prepare(state)
+                self._data.prepare(state)
                 yield self._runner.done(request, WriteResult(Completion("PREPARE", -1)), request.floor)
             case ast.Execute():
                 raise InvariantViolation("EXECUTE was resolved to its statement")
             case ast.Deallocate(name=name):
-                self._standing.state = self._standing.state.without_prepared(name)
+                self._data.state = self._data.state.without_prepared(name)
                 tag = "DEALLOCATE ALL" if name is None else "DEALLOCATE"
                 yield self._runner.done(request, WriteResult(Completion(tag, -1)), request.floor)
             case ast.SetVariable() | ast.SetTransaction():
                 yield self._runner.done(request, WriteResult((yield from self._set(request, control))), request.floor)
             case ast.AlterSystem() | ast.CreateDatabase() | ast.DropDatabase():
-                if self._standing.block is not None:
+                if self._data.block is not None:
                     raise ActiveTransactionError(f"{command_of(parsed)} cannot run inside a transaction block")
                 if isinstance(control, ast.AlterSystem):
                     require_operator(self._engine.catalog((yield from self._runner.source())), "change settings")
-                    self._standing.needs_defaults |= control.name in (ISOLATION_LEVELS, HISTORY_RETENTION)
+                    self._data.needs_defaults |= control.name in (ISOLATION_LEVELS, HISTORY_RETENTION)
                 yield from self._autocommit.write(request, parsed)
             case ast.Show():
                 columns, rows = yield from self._shown(control)
@@ -93,16 +93,16 @@ class StateControl:
                 if what == "ALL":
                     self._discard_all()
                 if what in ("ALL", "SEQUENCES"):
-                    self._standing.last_numbers.clear()
+                    self._data.last_numbers.clear()
                 if what in ("ALL", "TEMP"):
-                    self._standing.discard_temporary()
+                    self._data.discard_temporary()
                 yield self._runner.done(request, WriteResult(Completion(f"DISCARD {what}", -1)), request.floor)
             case ast.Listen(channel=channel):
                 view = yield from open_view(OpenFreshView())  # Earlier commits are applied, and so not delivered.
-                self._standing.backend.listen((self._runner.transaction(view).database, channel))
+                self._data.backend.listen((self._runner.transaction(view).database, channel))
                 yield self._runner.done(request, WriteResult(Completion("LISTEN", -1)), request.floor)
             case ast.Unlisten(channel=channel):
-                self._standing.backend.unlisten(channel)
+                self._data.backend.unlisten(channel)
                 yield self._runner.done(request, WriteResult(Completion("UNLISTEN", -1)), request.floor)
             case ast.Copy():
                 raise FeatureNotSupportedError(
@@ -115,65 +115,65 @@ class StateControl:
 
     def _shown(self, show: ast.Show) -> Steps[tuple[tuple[ColumnInfo, ...], list[Row]]]:
         if show.name == TRACE:
-            return TRACE_COLUMNS, (yield from collect(self._standing.trace))
+            return TRACE_COLUMNS, (yield from collect(self._data.trace))
         if show.name is not None and not shows_system(show):
-            return shown_columns(show), [(self._standing.get(show.name, show.position),)]
+            return shown_columns(show), [(self._data.get(show.name, show.position),)]
         system = system_settings((yield from self._runner.source()))
-        return shown(show, self._standing.state.settings, system | self._standing.computed_settings())
+        return shown(show, self._data.state.settings, system | self._data.computed_settings())
 
     def _discard_all(self) -> None:
         """Reset everything but the database."""
-        if self._standing.block is not None:
+        if self._data.block is not None:
             raise ActiveTransactionError("DISCARD ALL cannot run inside a transaction block")
-        self._standing.cursors.close_all()
-        self._standing.backend.unlisten(None)
-        self._standing.advisory.unlock_all()
-        self._standing.state = SessionState(self._standing.state.settings.reset(kept=(DATABASE,)))
+        self._data.cursors.close_all()
+        self._data.backend.unlisten(None)
+        self._data.advisory.unlock_all()
+        self._data.state = SessionState(self._data.state.settings.reset(kept=(DATABASE,)))
 
     def _set(self, request: StatementRequest, control: ast.SetVariable | ast.SetTransaction) -> Steps[Completion]:
-        standing = self._standing
+        data = self._data
         if isinstance(control, ast.SetTransaction):
-            if not control.for_session and standing.block is None:
+            if not control.for_session and data.block is None:
                 return _in_vain(request, "SET TRANSACTION")
             prefix = "default_" if control.for_session else ""
             if control.isolation is not None:
-                standing.set(prefix + ISOLATION, control.isolation, local=False, catalog=None)
+                data.set(prefix + ISOLATION, control.isolation, local=False, catalog=None)
             if control.is_read_only is not None:
-                standing.set(prefix + READ_ONLY, str(control.is_read_only), local=False, catalog=None)
+                data.set(prefix + READ_ONLY, str(control.is_read_only), local=False, catalog=None)
             return Completion("SET", -1)
         name, values = control.name, control.values
         if name is None:
-            standing.use(standing.state.settings.reset())
+            data.use(data.state.settings.reset())
             return Completion("RESET", -1)
         text = values[0] if request.at_start and values else text_of(name, values)
-        if control.local and standing.block is None:
+        if control.local and data.block is None:
             read_value(name, text, control.position)
             return _in_vain(request, "SET LOCAL")
         if name == DATABASE:
             yield from self._enter_database(text)
         else:
             catalog = (yield from self._catalog()) if name in (ROLE, AUTHORIZATION) and values is not None else None
-            standing.set(name, text, local=control.local, catalog=catalog, position=control.position)
+            data.set(name, text, local=control.local, catalog=catalog, position=control.position)
         if request.at_start:
-            standing.use(replace(standing.state.settings, initial=standing.state.settings.session))
+            data.use(replace(data.state.settings, initial=data.state.settings.session))
         return Completion("RESET" if values is None else "SET", -1)
 
     def _catalog(self) -> Steps[Catalog]:
         """The current catalog. A transaction that has run no query yet stays free to choose its modes."""
-        block = self._standing.block
+        block = self._data.block
         if block is None or block.transaction is None:
             return self._engine.catalog((yield from open_view(OpenFreshView())))
         return self._engine.catalog((yield from self._runner.source()))
 
     def _enter_database(self, name: str | None) -> Steps[None]:
         """Raises `InvalidCatalogNameError` if it does not exist, and `ActiveTransactionError` inside a transaction."""
-        standing = self._standing
-        if standing.block is not None:
+        data = self._data
+        if data.block is not None:
             raise ActiveTransactionError(f"{DATABASE} cannot be changed inside a transaction block")
         view = yield from open_view(OpenFreshView())
         find_database(Transaction(view), FIRST_NAME if name is None else name)
-        standing.use(standing.state.settings.set(DATABASE, name))
-        standing.take_defaults(view, self._engine.catalog(view))
+        data.use(data.state.settings.set(DATABASE, name))
+        data.take_defaults(view, self._engine.catalog(view))
 
 
 def _in_vain(request: StatementRequest, command: str) -> Completion:

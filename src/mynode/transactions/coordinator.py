@@ -12,7 +12,7 @@
 | REPEATABLE READ | one                               | never                       | guards              |
 | SERIALIZABLE    | one                               | if no earlier read changed  | every read          |
 
-At every level, changes of the schema have a guard of their own (`schema_claims`).
+At every level, changes of the schema have a guard of their own (`schema_locks`).
 
 A statement that must move but may not fails with 40001. Only a plain write at SERIALIZABLE keeps its result instead,
 without its locks, and validation fails the COMMIT: programs may expect that error nowhere else. Waiting cannot save
@@ -65,7 +65,7 @@ from mynode.transactions.guards import Guard
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of
-from mynode.transactions.schema_claims import SchemaGuard
+from mynode.transactions.schema_locks import SchemaGuard
 
 T = TypeVar("T")
 
@@ -228,9 +228,9 @@ class Coordinator:
                 continue
             catalog = self._committed_catalog(statement)
             needs = needs_of(statement, written, catalog, locks.held, escalates=restarts >= _RUNS_WITH_ROW_LOCKS)
-            if needs.has_claims and is_optimistic:  # This needs no fence, and proves that the view was current.
+            if needs.changes_schema and is_optimistic:  # This needs no fence, and proves that the view was current.
                 statement.reads.add_range(CATALOG, CATALOG_END)
-            elif needs.has_claims and self._schema is None:
+            elif needs.changes_schema and self._schema is None:
                 self._schema = SchemaGuard(statement.view)
             granted = yield from locks.acquire(needs.locks)
             if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
@@ -273,7 +273,7 @@ class Coordinator:
             return True
         if not needs.guard.holds(newest) or not needs.definitions.holds(newest):
             return False
-        if needs.has_claims and (self._schema or SchemaGuard(statement.view)).at(newest, statement.writes) is None:
+        if needs.changes_schema and (self._schema or SchemaGuard(statement.view)).at(newest, statement.writes) is None:
             return False
         if restarts >= _THOROUGH_RUNS or self.level is Level.REPEATABLE_READ:
             return True
@@ -337,7 +337,7 @@ class Coordinator:
             return self.transaction
         if self._final is None:
             writes, guards = self.transaction.writes, self._guards
-            schema = self._schema if self._schema is not None and self._schema.claims(writes) else None
+            schema = self._schema if self._schema is not None and self._schema.locks(writes) else None
             fenced = [] if schema is None else [CATALOG]
             if self.needs_fences:
                 ranges = (predicate.low for guard in guards for predicate in guard.predicates)

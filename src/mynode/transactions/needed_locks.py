@@ -7,7 +7,7 @@
 | found the parent of a foreign key   | FOR KEY SHARE            | ROW SHARE         |
 | any other guarded read of a key     | FOR SHARE                | ROW SHARE         |
 | FOR UPDATE and the like             | as it says               | ROW SHARE         |
-| added an index                      | see `schema_claims`      | SHARE             |
+| added an index                      | see `schema_locks`       | SHARE             |
 | added a foreign key or a trigger    | likewise                 | SHARE ROW EXCL.   |
 | changed a table in another way      | likewise                 | ACCESS EXCLUSIVE  |
 | written a view of a table           | likewise                 | ACCESS SHARE      |
@@ -55,7 +55,7 @@ from mynode.relation.names import is_temporary
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table, View
 from mynode.transactions.guards import Guard
-from mynode.transactions.schema_claims import claims_of
+from mynode.transactions.schema_locks import schema_locks_of
 
 _SHARED: Final = FOR_KEY_SHARE | FOR_SHARE
 
@@ -67,13 +67,13 @@ class Needs(Frozen):
         locks: in the order in which they are requested: tables, the catalog, rows with NOWAIT, other rows.
         guard: what must be unchanged when they are granted, and until COMMIT.
         definitions: what must be unchanged only when they are granted.
-        has_claims: whether it changes the schema in a way that concerns others.
+        changes_schema: whether it changes the schema in a way that concerns others.
     """
 
     locks: Locks
     guard: Guard
     definitions: Guard
-    has_claims: bool
+    changes_schema: bool
 
 
 def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
@@ -116,9 +116,9 @@ def needs_of(
         rows.update((key, FOR_SHARE) for key in with_pauses(reads.keys) if key not in rows)
         for low in [low for low, _ in reads.ranges] + [each.low for each in notes.predicates]:
             tables.setdefault(table_of(low), ROW_SHARE)
-    claims = claims_of(statement.view, records.items()) if records else {}
+    on_schema = schema_locks_of(statement.view, records.items()) if records else {}
     checked = set()  # Nobody can write these tables, and the statement has only read their rows.
-    for table, modes in _changed_tables(records, known).items() if claims else ():
+    for table, modes in _changed_tables(records, known).items() if on_schema else ():
         if modes != ACCESS_SHARE and tables.get(table) != ROW_EXCLUSIVE and not notes.is_explicit:
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
@@ -137,13 +137,13 @@ def needs_of(
     keys = sorted(rows)
     if notes.is_explicit:
         keys.sort(key=lambda key: not rows[key] & NOWAIT)
-    locks = tables | claims
+    locks = tables | on_schema
     for key in keys:
         pause_if_due()
         if not whole or table_of(key) not in whole:
             locks[key] = rows[key]
     return Needs(
-        locks, Guard(statement.version, reads, notes.predicates), Guard(statement.version, definitions), bool(claims)
+        locks, Guard(statement.version, reads, notes.predicates), Guard(statement.version, definitions), bool(on_schema)
     )
 
 

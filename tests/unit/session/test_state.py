@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from mynode.base.errors import NodeBusyError, ProtocolViolationError, QueryMemoryError
 from mynode.base.limits import MAX_PREPARED_BYTES, MAX_SESSION_SETTINGS, MAX_SETTING_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.session.data import SessionRegistry
 from mynode.session.settings import Settings
-from mynode.session.standing import Standings
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 
 
@@ -68,9 +68,9 @@ def test_it_is_bounded() -> None:
 
 
 def test_what_all_sessions_of_a_node_prepare_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.session.standing.MAX_NODE_PREPARED_BYTES", 1_000)
-    standings = Standings()
-    first, second = standings.new(), standings.new()
+    monkeypatch.setattr("mynode.session.data.MAX_NODE_PREPARED_BYTES", 1_000)
+    registry = SessionRegistry()
+    first, second = registry.new(), registry.new()
     first.prepare(first.state.with_prepared("a", "x" * 600))
     large = second.state.with_prepared("b", "x" * 600)
     with pytest.raises(QueryMemoryError, match="prepared"):

@@ -83,13 +83,13 @@ def test_the_schema_is_left_when_the_session_ends_or_discards_it(
     cluster: SessionDatabase, session: LocalSession
 ) -> None:
     left: list[int] = []
-    cluster.standings.left_temporary = lambda: left.append(1)
+    cluster.registry.left_temporary = lambda: left.append(1)
     for end in (lambda: session.execute("DISCARD TEMP"), lambda: session.execute("DISCARD ALL"), session.session.end):
         session.execute("CREATE TEMP SEQUENCE s")
         schemas = [schema for _, schema in temporary_schemas(cluster.machine.view())]
-        assert sum(map(cluster.standings.has_temporary, schemas)) == 1
+        assert sum(map(cluster.registry.has_temporary, schemas)) == 1
         end()
-        assert not any(map(cluster.standings.has_temporary, schemas))
+        assert not any(map(cluster.registry.has_temporary, schemas))
     assert len(left) == 3
 
 

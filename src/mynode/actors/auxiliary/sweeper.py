@@ -19,8 +19,8 @@ from mynode.raft.membership import Membership
 from mynode.relation.names import TEMPORARY
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.api import StatementRequest
+from mynode.session.data import SessionRegistry
 from mynode.session.settings import DATABASE, WITHOUT_LIMITS, Settings
-from mynode.session.standing import Standings
 from mynode.session.state import SessionState
 
 log = structlog.get_logger(__name__)
@@ -41,20 +41,20 @@ class SweeperActor:
         self,
         node_id: NodeId,
         *,
-        standings: Standings,
+        registry: SessionRegistry,
         front: RpcFrontActor,
         newest_view: Callable[[], ReadView],
         membership: Callable[[], Membership],
         random: Random,
     ) -> None:
         self._node_id = node_id
-        self._standings = standings
+        self._registry = registry
         self._front = front
         self._newest_view = newest_view
         self._membership = membership
         self._random = random
         self._woken = trio.Event()
-        standings.left_temporary = self._wake
+        registry.left_temporary = self._wake
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
@@ -72,7 +72,7 @@ class SweeperActor:
     def _is_left(self, schema: str) -> bool:
         node = int(schema.removeprefix(f"{TEMPORARY}_").partition("_")[0])
         if node == self._node_id:
-            return not self._standings.has_temporary(schema)
+            return not self._registry.has_temporary(schema)
         return node not in self._membership().members
 
     async def _drop(self, database: str, schema: str) -> None:

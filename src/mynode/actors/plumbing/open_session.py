@@ -126,7 +126,7 @@ class OpenSession:
         self._ending: MyNodeError | None = None
         """Why the transaction must end as soon as the session is idle."""
         self._idle_deadline = inf
-        backend = session.standing.backend
+        backend = session.data.backend
         backend.effect, backend.roll_back = lambda: self.effect, self._terminate
 
     @property
@@ -146,7 +146,7 @@ class OpenSession:
 
     def deadline(self, request: StatementRequest) -> float:
         """When the statement must end, by the limits of its client, its session and the node."""
-        own_ms = self.session.standing.timeout_ms
+        own_ms = self.session.data.timeout_ms
         limit_s = (self.timeouts.statement_s if own_ms is None else own_ms / 1000) or inf
         return self.started + min(request.timeout_ms / 1000, limit_s)
 
@@ -156,7 +156,7 @@ class OpenSession:
 
     def send_releases(self) -> None:
         """Send the locks that the session has released. Call this before the session waits or replies."""
-        locks = self.session.standing.locks
+        locks = self.session.data.locks
         if locks.releases:
             self._access.unlock(locks.releases)
             locks.releases = []
@@ -182,8 +182,8 @@ class OpenSession:
             log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=self._sqlstate, **waits, plan=plan)
         if self.waits:
             self.waits.clear()
-        if session.standing.advisory.is_used:
-            session.standing.settle_advisory_locks()
+        if session.data.advisory.is_used:
+            session.data.settle_advisory_locks()
         if session.is_holding:
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
             self._give_back()
@@ -208,7 +208,7 @@ class OpenSession:
         session = self.session
         if self._ending is not None:
             session.end_transaction(self._ending)
-            session.standing.settle_advisory_locks()
+            session.data.settle_advisory_locks()
             self._idle_deadline, self._ending = inf, None
             self._give_back()
         elif now >= self._idle_deadline:

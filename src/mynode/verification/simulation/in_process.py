@@ -347,7 +347,7 @@ class InProcessCluster:
         return _ClientTransport(self, Address.parse(address).port)
 
     async def connect_postgres(self) -> trio.abc.Stream:
-        """Connect to the PostgreSQL front door of a random node. Raises `OSError` if none runs."""
+        """Connect to a random node with PostgreSQL's protocol. Raises `OSError` if none runs."""
         await trio.sleep(LATENCY_S)
         if not self.nodes:
             raise ConnectionRefusedError("all nodes are down")

@@ -1,4 +1,4 @@
-"""Idle nodes nap, and that neither delays an election nor shortens the promise behind a lease. In virtual time."""
+"""Idle nodes sleep, and that neither delays an election nor shortens the promise behind a lease. In virtual time."""
 
 from __future__ import annotations
 
@@ -17,30 +17,30 @@ from mynode.verification.simulation.in_process import SqlClient
 from tests.integration.test_leases import cluster_with
 
 
-async def test_a_nap_never_counts_a_tick_early_or_twice(autojump_clock: MockClock) -> None:
+async def test_a_sleep_never_counts_a_tick_early_or_twice(autojump_clock: MockClock) -> None:
     ticker, began = Ticker(1), trio.current_time()
     woken: list[float] = []
     async with trio.open_nursery() as nursery:
         nursery.start_soon(ticker.run, lambda: woken.append(trio.current_time() - began))
-        ticker.nap(5)
+        ticker.sleep(5)
         for time, passed in ((0.5, 0), (2.5, 2), (2.75, 0), (5.5, 2)):
             await trio.sleep_until(began + time)
             assert ticker.take_passed() == passed
-        ticker.nap(10)
+        ticker.sleep(10)
         await trio.sleep(1.5)
         assert ticker.take_passed() == 1
-        ticker.end_nap()
+        ticker.wake()
         await trio.sleep(2)
         assert (woken, ticker.take_passed()) == ([5, 7.5, 8.5], 0)
         nursery.cancel_scope.cancel()
 
 
-async def test_a_prolonged_nap_keeps_the_phase_and_the_number_of_its_ticks(autojump_clock: MockClock) -> None:
+async def test_a_prolonged_sleep_keeps_the_phase_and_the_number_of_its_ticks(autojump_clock: MockClock) -> None:
     ticker, began = Ticker(1), trio.current_time()
     woken: list[float] = []
     async with trio.open_nursery() as nursery:
         nursery.start_soon(ticker.run, lambda: woken.append(trio.current_time() - began))
-        ticker.nap(10)
+        ticker.sleep(10)
         await trio.sleep(7.5)
         assert ticker.take_passed() == 7
         ticker.prolong(10)
@@ -69,7 +69,7 @@ async def test_an_idle_follower_gets_few_messages_and_no_ticks(
 
 
 @pytest.mark.parametrize("idle_s", [2.0, 2.2, 2.4, 2.6])
-async def test_napping_nodes_replace_a_silent_leader_soon_but_only_after_its_lease(
+async def test_sleeping_nodes_replace_a_silent_leader_soon_but_only_after_its_lease(
     idle_s: float, monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
     woken: list[None] = []

@@ -4,22 +4,22 @@ A record of the catalog *provides* objects, each with a set of facts, and *uses*
 provides its name, with its columns and unique keys as facts, and the names of its indexes. It uses its database, its
 schema, its roles, the types of its columns, and whatever its defaults, constraints and triggers name.
 
-The *claims* of a change follow from its records before and after, so no statement has to declare any:
+The *locks* of a change follow from its records before and after, so no statement has to declare any:
 
-| the change has                                                    | claim                 |
+| the change has                                                    | lock                  |
 |-------------------------------------------------------------------|-----------------------|
 | written a record                                                  | exclusive, its key    |
 | created or dropped an object, or taken one of its facts away      | exclusive, the object |
 | written a record that uses an object                              | shared, the object    |
 
 So CREATE VIEW v AS SELECT a FROM t interferes with DROP TABLE t, with DROP COLUMN and with CREATE SEQUENCE v, but not
-with CREATE TABLE u. Claims serve twice: as locks, so that the later change waits, and in a `SchemaGuard`, which
-compares them with the claims of whatever others have committed.
+with CREATE TABLE u. The locks serve twice: the later change waits for them, and a `SchemaGuard`
+compares them with the locks of whatever others have committed.
 
 Invariants:
 
 1. A statement turns a consistent catalog into a consistent one: names are unique, and used objects exist with the facts
-   that their users rely on. Two such changes of one catalog whose claims do not conflict are consistent together.
+   that their users rely on. Two such changes of one catalog whose locks do not conflict are consistent together.
 2. A transaction moves to a newer view, and proposes its entry, only if its guard holds there. The entry has read the
    whole catalog of that view. So the catalog stays consistent without any lock.
 3. A guard fails only where locks would have conflicted, and COMMIT takes the catalog's fence before it checks the
@@ -45,7 +45,7 @@ from mynode.mvcc.writeset import Write, WriteSet
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.catalog_codec import decode_database, decode_relation, decode_schema
 from mynode.relation.defaults import decode_defaults
-from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, CLAIMS, RecordKind, record_kind
+from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, SCHEMA_LOCKS, RecordKind, record_kind
 from mynode.relation.names import PUBLIC, RelationKey, is_temporary, name_of, schema_of
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, decode_role
 from mynode.relation.routines import Routine, decode_routine
@@ -59,9 +59,9 @@ _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 _KEPT_RECORDS: Final = 256
 
 
-def claims_of(view: ReadView, writes: Iterable[Write]) -> Locks:
-    """The claims of these writes to the catalog in the view, in the order in which they are locked."""
-    return dict(sorted(_own_claims((key, view.get(key), value) for key, value in writes).items()))
+def schema_locks_of(view: ReadView, writes: Iterable[Write]) -> Locks:
+    """The locks of these writes to the catalog in the view, in the order in which they are locked."""
+    return dict(sorted(_own_locks((key, view.get(key), value) for key, value in writes).items()))
 
 
 class SchemaGuard:
@@ -73,43 +73,43 @@ class SchemaGuard:
         self._version = view.version
         self._records = dict(view.scan(CATALOG, CATALOG_END))
 
-    def claims(self, writes: WriteSet) -> Locks:
-        """The claims of all changes among the writes."""
-        return _own_claims((key, self._records.get(key), value) for key, value in writes.in_range(CATALOG, CATALOG_END))
+    def locks(self, writes: WriteSet) -> Locks:
+        """The locks of all changes among the writes."""
+        return _own_locks((key, self._records.get(key), value) for key, value in writes.in_range(CATALOG, CATALOG_END))
 
     def at(self, view: ReadView, writes: WriteSet) -> SchemaGuard | None:
         """The guard for a newer view; None if a change since then interferes with the writes."""
         if view.version == self._version or not view.newest_exceeds(CATALOG, CATALOG_END, self._version):
             return self
-        newer, own = SchemaGuard(view), self.claims(writes)
+        newer, own = SchemaGuard(view), self.locks(writes)
         changed = {key for key, _ in self._records.items() ^ newer._records.items()}
         if view.newest_exceeds(ACCESS_CHANGED, ACCESS_CHANGED + b"\0", self._version):  # Its value never changes.
             changed.add(ACCESS_CHANGED)
-        others = _claims((key, self._records.get(key), newer._records.get(key)) for key in changed)
+        others = _locks((key, self._records.get(key), newer._records.get(key)) for key in changed)
         return None if any(CONFLICTS[modes] & own.get(key, 0) for key, modes in others.items()) else newer
 
 
-def _own_claims(changes: Iterable[_Change]) -> Locks:
+def _own_locks(changes: Iterable[_Change]) -> Locks:
     """None at all for changes of a session's temporary objects that use nothing else: nobody else creates those."""
     listed = list(changes)
     is_private = all(_record(key, value).is_private for key, *values in listed for value in values if value is not None)
-    return {} if is_private else _claims(listed)
+    return {} if is_private else _locks(listed)
 
 
-def _claims(changes: Iterable[_Change]) -> Locks:
-    claims: Locks = {}
+def _locks(changes: Iterable[_Change]) -> Locks:
+    locks: Locks = {}
     for key, old_value, new_value in changes:
         pause_if_due()
         if record_kind(key)[0] is RecordKind.MARK:
             continue
         old, new = _record(key, old_value), _record(key, new_value)
         for name in new.uses:
-            claims.setdefault(name, FOR_SHARE)
-        claims.update(dict.fromkeys((key, *(old.provides.keys() ^ new.provides.keys())), FOR_UPDATE))
-        claims.update(
+            locks.setdefault(name, FOR_SHARE)
+        locks.update(dict.fromkeys((key, *(old.provides.keys() ^ new.provides.keys())), FOR_UPDATE))
+        locks.update(
             (name, FOR_UPDATE) for name, facts in old.provides.items() if facts - new.provides.get(name, facts)
         )
-    return claims
+    return locks
 
 
 # --- what records provide and use -------------------------------------------------------------------------------------
@@ -151,7 +151,7 @@ def _record(key: bytes, value: bytes | None) -> _Record:
 
 def _object(kind: str, *name: int | str) -> bytes:
     packed: bytes = msgpack.packb((kind, *name))
-    return CLAIMS + packed
+    return SCHEMA_LOCKS + packed
 
 
 class _Reader:

@@ -78,8 +78,8 @@ _NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
 
 
-class Standings:
-    """The standings of all sessions of a node. They share the memory for prepared statements.
+class SessionRegistry:
+    """The data of all sessions of a node. They share the memory for prepared statements.
 
     Attributes:
         left_temporary: called when a session no longer uses its temporary tables.
@@ -91,14 +91,14 @@ class Standings:
         self.left_temporary: Callable[[], None] = lambda: None
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.statistics = Statistics(measures or Measures())
-        self._all: set[Standing] = set()
+        self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics)
 
-    def new(self, user: str = SUPERUSER, user_id: int | None = None) -> Standing:
-        """The standing of a new session."""
-        standing = Standing(self, user, user_id)
-        self._all.add(standing)
-        return standing
+    def new(self, user: str = SUPERUSER, user_id: int | None = None) -> SessionData:
+        """The data of a new session."""
+        data = SessionData(self, user, user_id)
+        self._all.add(data)
+        return data
 
     def statement_rows(self) -> tuple[str, list[Row]]:
         """The columns and rows of `pg_stat_statements`."""
@@ -111,23 +111,23 @@ class Standings:
             if each.calls
         ]
 
-    def end(self, standing: Standing) -> None:
-        """Forget the standing of a session that has ended."""
-        self._all.discard(standing)
+    def end(self, data: SessionData) -> None:
+        """Forget the data of a session that has ended."""
+        self._all.discard(data)
 
     def has_temporary(self, schema: str) -> bool:
         """Whether this is the schema of a session's temporary tables."""
-        return any(standing.temporary == schema for standing in self._all)
+        return any(data.temporary == schema for data in self._all)
 
-    def has_room(self, standing: Standing, state: SessionState) -> bool:
+    def has_room(self, data: SessionData, state: SessionState) -> bool:
         """Whether a session can have this state: the prepared statements of all sessions together must stay below the
         limit.
         """
-        prepared_bytes = sum([other.state.prepared_bytes for other in self._all if other is not standing])
+        prepared_bytes = sum([other.state.prepared_bytes for other in self._all if other is not data])
         return prepared_bytes + state.prepared_bytes <= MAX_NODE_PREPARED_BYTES
 
 
-class Standing:
+class SessionData:
     """What one session keeps between two statements.
 
     Attributes:
@@ -169,7 +169,7 @@ class Standing:
         "tracing",
     )
 
-    def __init__(self, others: Standings, user: str, user_id: int | None) -> None:
+    def __init__(self, others: SessionRegistry, user: str, user_id: int | None) -> None:
         self._others = others
         self.backend = others.backends.new(self)
         self.number = self.backend.pid
@@ -224,12 +224,12 @@ class Standing:
         return self._context[1]
 
     @classmethod
-    def of_context(cls, context: bytes) -> Standing:
-        """A standing that belongs to no session, with the user and the settings of `context`."""
+    def of_context(cls, context: bytes) -> SessionData:
+        """Data that belongs to no session, with the user and the settings of `context`."""
         user, user_id, settings = msgpack.unpackb(context)
-        standing = cls(Standings(), user, user_id)
-        standing.use(Settings(settings))
-        return standing
+        data = cls(SessionRegistry(), user, user_id)
+        data.use(Settings(settings))
+        return data
 
     def end(self) -> None:
         """Call this at the end of the session."""
