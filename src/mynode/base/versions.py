@@ -8,6 +8,7 @@
 |        | notifications (`relation.notifications`)                    |
 |        | routines, triggers, composite types (`relation.routines`)   |
 |        | constraint modes, view options (`relation.catalog_codec`)   |
+|        | inverted indexes, extensions (`relation.extensions`)        |
 
 While nodes are upgraded one by one, some of them still run the old program. So each node tells the others its format,
 and writes nothing into the log that one of them cannot read. For format 3, `actors.auxiliary.formats` decides.

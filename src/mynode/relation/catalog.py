@@ -32,6 +32,7 @@ from mynode.relation.catalog_codec import (
 )
 from mynode.relation.counter_records import count_record, counter_key
 from mynode.relation.defaults import Defaults, decode_defaults, mark_if_new
+from mynode.relation.extensions import NO_ADDITIONS, Additions, decode_additions, encode_additions
 from mynode.relation.keys import (
     ABOVE,
     ACCESS_CHANGED,
@@ -43,6 +44,7 @@ from mynode.relation.keys import (
     NEXT_ID,
     ROLES,
     ROLES_END,
+    additions_key,
     changed_key,
     index_prefix,
     index_prefix_of_table,
@@ -107,6 +109,7 @@ class Catalog:
         roles: all roles, by name.
         defaults: the stored defaults of settings.
         routines: all functions and procedures, by id.
+        additions: the extensions and text search objects.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -120,6 +123,7 @@ class Catalog:
     roles: Roles = field(default_factory=lambda: {role.name: role for role in ALWAYS})
     defaults: Defaults = field(default_factory=dict)
     routines: Mapping[int, Routine] = field(default_factory=dict)
+    additions: Additions = NO_ADDITIONS
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -163,6 +167,7 @@ class Catalog:
             roles(source),
             defaults=decode_defaults(_records(source, DEFAULTS, DEFAULTS_END)),
             routines=_routines(source, database),
+            additions=decode_additions(_record(source, additions_key(database))),
         )
 
     def relations(self) -> Iterator[Table | View | Sequence]:
@@ -272,9 +277,12 @@ def _routines(source: ReadView | Transaction, database: DatabaseId) -> dict[int,
     return {routine.id: routine for routine in map(decode_routine, filter(None, records))}
 
 
+def _record(source: ReadView | Transaction, key: bytes) -> bytes | None:
+    return source.get(key) if isinstance(source, ReadView) else source.read_again(key)
+
+
 def _database(source: ReadView | Transaction, number: DatabaseId, name: str) -> Database:
-    key = schema_record_key("", number)
-    record = source.get(key) if isinstance(source, ReadView) else source.read_again(key)
+    record = _record(source, schema_record_key("", number))
     return Database(number, name) if record is None else decode_database(record, number, name)
 
 
@@ -348,10 +356,10 @@ def put_table(transaction: Transaction, table: Table) -> None:
     Raises `UndefinedObjectError` if a key has a type whose values cannot be compared.
     """
     keys = [index.columns for index in table.indexes]
-    ordinals = {column.ordinal for key in keys for column in key}
+    ordinals = {column.ordinal for key in keys for column in key if column.expression is None}
     for ordinal in ordinals.union(() if table.primary_key is None else table.primary_key.columns):
         type_ = table.columns[ordinal].type
-        if has_rows(type_) and ordinal >= 0:
+        if has_rows(type_):
             raise FeatureNotSupportedError(
                 "a key or an index cannot have a column of a composite type", hint="Index its entries: ((c).a)."
             )
@@ -642,6 +650,14 @@ def drop_routine(transaction: Transaction, routine: Routine) -> None:
     """Delete the record of a function or procedure, and nothing else."""
     transaction.delete(routine_record_key(routine.id, transaction.database))
     mark_changed(transaction, routine.schema)
+
+
+def put_additions(transaction: Transaction, additions: Additions) -> None:
+    """Write the database's extensions and text search objects."""
+    key, record = additions_key(transaction.database), encode_additions(additions)
+    if transaction.get(key) != record:
+        transaction.writes.put(key, record)
+        mark_changed(transaction)
 
 
 def mark_access_changed(transaction: Transaction) -> None:

@@ -31,6 +31,7 @@ columns can have a comment. Primary keys and indexes can also have a constraint_
 have triggers (`routines`). Schemas and databases can have default_grants (creator, kind, grants).
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
+Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
 These fields are written only once all nodes know them (`base.versions`).
 """
 
@@ -45,6 +46,7 @@ import msgpack
 
 from mynode.base.invariant import invariant, unreachable
 from mynode.mvcc.keyspace import DatabaseId
+from mynode.relation.extensions import decode_additions, encode_additions
 from mynode.relation.names import PUBLIC, RelationKey, name_of, relation_key, schema_of
 from mynode.relation.records import decode_record, encode_record
 from mynode.relation.roles import SUPERUSER_ID, DefaultGrants, Grant
@@ -482,6 +484,9 @@ def _encode_index(index: Index) -> _Fields:
             "deferred": index.deferred,
             "nulls_are_equal": index.nulls_are_equal,
             "primary": index.is_primary,
+            "method": index.method != "btree" and index.method,
+            "inverted": index.is_inverted,
+            "searched_with": encode_additions(index.searched_with),
         },
         required=("id",),
     )
@@ -503,6 +508,9 @@ def _decode_index(fields: _Fields) -> Index:
         fields.get("deferred", False),
         fields.get("nulls_are_equal", False),
         fields.get("primary", False),
+        method=fields.get("method", "btree"),
+        is_inverted=fields.get("inverted", False),
+        searched_with=decode_additions(fields.get("searched_with")),
     )
 
 

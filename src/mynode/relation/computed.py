@@ -1,4 +1,4 @@
-"""Indexes on expressions, and partial indexes: how this layer gets the values of their expressions.
+"""How this layer gets the values of an index's expressions and condition, and the terms of an inverted index.
 
 The schema stores expressions as SQL text, which only `mynode.sql` understands. It gives this layer an object that
 computes them (`sql.execution.index_expressions`).
@@ -6,8 +6,8 @@ computes them (`sql.execution.index_expressions`).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Final, Protocol, TypeAlias
+from collections.abc import Callable, Collection, Sequence
+from typing import Final, NamedTuple, Protocol, TypeAlias
 
 from mynode.base.invariant import unreachable
 from mynode.relation.schema import Index, Table
@@ -20,11 +20,26 @@ Returns None if a partial index does not have the row. Raises the `SqlError` of 
 """
 
 
+class RowTerms(NamedTuple):
+    """Finds what an inverted index contains of a row.
+
+    Attributes:
+        of_row: returns the row's terms as parts of keys, each once, in an order that does not depend on hash seeds.
+        ordinals: the table's columns on which the terms depend.
+    """
+
+    of_row: Callable[[Row], Collection[bytes]]
+    ordinals: Sequence[int]
+
+
 class IndexExpressions(Protocol):
     """What this layer needs to know about the expressions of an index."""
 
     def compiled(self, table: Table, index: Index) -> Compute:
         """The function that computes the index's expressions for a row of the table."""
+
+    def terms(self, table: Table, index: Index) -> RowTerms:
+        """The same for an inverted index."""
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         """The columns of the index for an error message."""
@@ -33,6 +48,9 @@ class IndexExpressions(Protocol):
 class _Unknown:
     def compiled(self, table: Table, index: Index) -> Compute:
         unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')
+
+    def terms(self, table: Table, index: Index) -> RowTerms:
+        unreachable(f'the terms of index "{index.name}" of table "{table.name}" need mynode.sql')
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')

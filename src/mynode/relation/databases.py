@@ -30,12 +30,14 @@ from mynode.relation.catalog import (
     drop_relation,
     drop_sequence,
     mark_changed,
+    put_additions,
     put_object,
     put_role,
     relation_keys,
     roles,
 )
 from mynode.relation.defaults import drop_defaults, mark_if_new
+from mynode.relation.extensions import NO_ADDITIONS
 from mynode.relation.keys import database_key, routines_range, schemas_range
 from mynode.relation.roles import old_defaults
 from mynode.relation.schema import Database, Schema
@@ -113,6 +115,7 @@ def drop_database(transaction: Transaction, name: str) -> None:
         for records in (schemas_range(database), routines_range(database)):
             for key, _ in transaction.scan(*records):
                 transaction.delete(key)
+        put_additions(transaction, NO_ADDITIONS)
         for sequence in Catalog.load(transaction).sequences.values():
             drop_sequence(transaction, sequence)
         for relation in relation_keys(transaction):

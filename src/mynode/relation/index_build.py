@@ -149,8 +149,8 @@ def add_batch(transaction: Transaction, table: Table, index: Index, low: bytes, 
             reached = key
             break
         row = rows.decode(record)
-        entry = entries.key(row, key)
-        if entry is not None and transaction.view.get(entry) == key:
+        wanted = entries.keys(row, key)
+        if wanted and all(transaction.view.get(entry) == key for entry in wanted):
             first_unread = None
         else:
             first_unread = first_unread or key

@@ -37,8 +37,7 @@ def _missing(view: ReadView, rows: TableRows, entries: IndexEntries) -> Iterator
     """Rows that lack their entry. During a build, only the rows that the build has passed are checked."""
     end = rows.high if entries.index.is_ready else view.get(entries.prefix) or rows.low
     for key, record in view.scan(rows.low, end):
-        entry = entries.key(rows.decode(record), key)
-        if entry is not None and view.get(entry) != key:
+        if any(view.get(entry) != key for entry in entries.keys(rows.decode(record), key)):
             yield f"the row at {key.hex()} has no entry"
 
 
@@ -49,5 +48,5 @@ def _superfluous(view: ReadView, rows: TableRows, entries: IndexEntries) -> Iter
         record = view.get(key)
         if record is None:
             yield f"the entry {entry.hex()} refers to {key.hex()}, where there is no row"
-        elif entries.key(rows.decode(record), key) != entry:
+        elif entry not in entries.keys(rows.decode(record), key):
             yield f"the entry {entry.hex()} refers to the row at {key.hex()}, which has other values"

@@ -7,23 +7,27 @@ For example, the rows 1 red, 2 red and 3 NULL of a table have these entries:
 | not unique       | (red, 1), (red, 2), (NULL, 3): each key includes the key of its row, so no two are equal        |
 | unique           | (red), (NULL, 3): rows 1 and 2 would have the same key, which is how the duplicate is found     |
 
+An inverted index has any number of entries for a row: ['red', 'blue'] in row 1 has (blue, 1) and (red, 1).
+
 Two transactions that add the same values to a unique index read and write the same key. So the second one either finds
 the entry of the first, or conflicts with it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import count, islice
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.computed import Compute, index_expressions
+from mynode.relation.computed import Compute, RowTerms, index_expressions
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
 from mynode.relation.schema import Index, Table
+from mynode.values.compare import exact
 from mynode.values.key_codec import column_encoder
 from mynode.values.text import format_text
 from mynode.values.types import Row, Value
@@ -44,19 +48,22 @@ class IndexEntries:
             for ordinal, column in zip(self._columns, index.columns, strict=True)
         ]
 
-    def key(self, row: Row, row_key: bytes) -> bytes | None:
-        """The key of a row's entry; None if a partial index has none for it. Raises `ProgramLimitExceededError`."""
-        return self._key(row, row_key)
+    def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
+        """The keys of a row's entries, of which there can be any number. Raises `ProgramLimitExceededError`."""
+        return (self._key(row, row_key),)
 
     def _key(self, row: Row, row_key: bytes) -> bytes:
         key = self.prefix + b"".join([encode(row[ordinal]) for ordinal, encode in self._encoders])
         if not self.index.is_unique or self._has_null(row):
             key += row_key[ROW_PREFIX_BYTES:]
         if len(key) > MAX_KEY_BYTES:
-            raise ProgramLimitExceededError(
-                f'an entry of {len(key)} bytes in index "{self.index.name}" is over the limit of {MAX_KEY_BYTES}'
-            )
+            raise self._too_long(key)
         return key
+
+    def _too_long(self, key: bytes) -> ProgramLimitExceededError:
+        return ProgramLimitExceededError(
+            f'an entry of {len(key)} bytes in index "{self.index.name}" is over the limit of {MAX_KEY_BYTES}'
+        )
 
     def find(self, transaction: Transaction, row: Row) -> bytes | None:
         """For a unique index: the key of the row with the same values, if there is one and none of them is NULL."""
@@ -120,6 +127,15 @@ class IndexEntries:
         if not self.index.is_unique or transaction.get(key) is None:
             transaction.put(key, row_key)
 
+    def change(self, transaction: Transaction, old: Row, new: Row, row_key: bytes) -> bool:
+        """Follow the update of a row. Returns True if its entry is gone, and the caller must `add` the new one."""
+        if self.differs(old, new):
+            self.remove(transaction, old, row_key)
+            return True
+        if not self.index.is_ready:
+            self.keep(transaction, new, row_key)
+        return False
+
     def differs(self, old: Row, new: Row) -> bool:
         """Whether the two rows have different values in the index."""
         return any(old[ordinal] != new[ordinal] for ordinal in self._columns)
@@ -154,9 +170,9 @@ class _ComputedEntries(IndexEntries):
         values = self._compute(row)
         return None if values is None else (*row, *values)
 
-    def key(self, row: Row, row_key: bytes) -> bytes | None:
+    def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
         extended = self._extended(row)
-        return None if extended is None else self._key(extended, row_key)
+        return () if extended is None else (self._key(extended, row_key),)
 
     def find(self, transaction: Transaction, row: Row) -> bytes | None:
         extended = self._extended(row)
@@ -245,8 +261,61 @@ class DeferrableEntries(IndexEntries):
         return len(list(islice(transaction.scan(low, low + ABOVE), 2)))
 
 
+class _InvertedEntries(IndexEntries):
+    """The entries of an inverted index: one for each term of a row. `postings` searches them."""
+
+    __slots__ = ("_terms",)
+
+    def __init__(self, table: Table, index: Index) -> None:
+        super().__init__(table, index)
+        self._terms: RowTerms | None = None
+
+    @property
+    def terms(self) -> RowTerms:
+        """Finds the terms of a row. It is compiled late, because most statements only read."""
+        if self._terms is None:
+            self._terms = index_expressions().terms(self._table, self.index)
+        return self._terms
+
+    def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
+        return self._keys(self.terms.of_row(row), row_key)
+
+    def _keys(self, terms: Iterable[bytes], row_key: bytes) -> list[bytes]:
+        prefix, suffix = self.prefix, row_key[ROW_PREFIX_BYTES:]
+        keys = [prefix + term + suffix for term in with_pauses(terms)]
+        if len(longest := max(keys, key=len, default=b"")) > MAX_KEY_BYTES:
+            raise self._too_long(longest)
+        return keys
+
+    def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
+        for key in with_pauses(self.keys(row, row_key)):
+            transaction.put(key, row_key)
+        return True
+
+    def remove(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
+        for key in with_pauses(self.keys(row, row_key)):
+            transaction.delete(key)
+
+    def change(self, transaction: Transaction, old: Row, new: Row, row_key: bytes) -> bool:
+        """Only the entries that differ are written. During a build, the old row may lack its entries."""
+        if self.index.is_ready and not self.differs(old, new):
+            return False
+        before, after = self.terms.of_row(old), self.terms.of_row(new)
+        for key in with_pauses(self._keys((term for term in before if term not in after), row_key)):
+            transaction.delete(key)
+        added = (term for term in after if term not in before or not self.index.is_ready)
+        for key in with_pauses(self._keys(added, row_key)):
+            transaction.put(key, row_key)
+        return False
+
+    def differs(self, old: Row, new: Row) -> bool:
+        return any(exact(old[ordinal]) != exact(new[ordinal]) for ordinal in self.terms.ordinals)
+
+
 def entries_of(table: Table, index: Index) -> IndexEntries:
     """Access to the entries of an index of any kind."""
+    if index.is_inverted:
+        return _InvertedEntries(table, index)
     if index.deferrable:
         return DeferrableEntries(table, index)
     return _ComputedEntries(table, index) if index.expressions else IndexEntries(table, index)

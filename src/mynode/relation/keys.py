@@ -7,6 +7,7 @@
 |                                            | it, so they conflict with no catalog query  |
 | 01 "g" role id (8) database id (8)         | stored defaults of settings, `defaults`     |
 | 01 "l"                                     | empty; the mark of a new cluster, `defaults`|
+| 01 "e"                                     | the database's `extensions.Additions`       |
 | 01 "f" id (4 bytes)                        | a function's record, `routines`             |
 | 01 "n"                                     | the next table or index id, msgpack integer |
 | 01 "p"                                     | empty; written by all changes of roles and  |
@@ -18,6 +19,7 @@
 |                                            | for keys see `names`                        |
 | 01 "b" name in UTF-8                       | the id of another database, msgpack integer |
 | 01 "d" database id (4) "c"                 | as 01 "c", for the tables of that database  |
+| 01 "d" database id (4) "e"                 | as 01 "e"                                   |
 | 01 "d" database id (4) "f" id              | as 01 "f" id                                |
 | 01 "d" database id (4) "s" name            | as 01 "s" name                              |
 | 01 "d" database id (4) "t" key             | as 01 "t" key                               |
@@ -28,7 +30,7 @@
 | 03 table id (4) index id (4) values        | the row's key; for entries of a unique      |
 |                                            | index without NULL                          |
 | 03 table id (4) index id (4) values and    | the row's key; for all other entries        |
-| the row's key from its 6th byte on         |                                             |
+| the row's key from its 6th byte on         | (an inverted index has a term for values)   |
 
 Integers are big-endian. `values.key_codec` encodes the values of a primary key or an index, so rows and entries are
 stored in the order of these values. A row id consists of the statement's time in µs (8 bytes), the number of writes
@@ -80,6 +82,7 @@ class RecordKind(Enum):
     """The kinds of records in the catalog, by their letters. A mark defines nothing."""
 
     DATABASE = b"b"
+    ADDITIONS = b"e"
     ROUTINE = b"f"
     DEFAULTS = b"g"
     ACCESS = b"p"
@@ -138,6 +141,11 @@ def schemas_range(database: DatabaseId) -> tuple[bytes, bytes]:
 def schema_record_key(name: str, database: DatabaseId) -> bytes:
     """The key of the record of a schema."""
     return _names(database) + _SCHEMAS + name.encode()
+
+
+def additions_key(database: DatabaseId) -> bytes:
+    """The key of the record with a database's extensions and text search objects."""
+    return _names(database) + b"e"
 
 
 def routines_range(database: DatabaseId) -> tuple[bytes, bytes]:

@@ -129,7 +129,8 @@ def primary_path(table: Table) -> AccessPath | None:
 def access_paths(table: Table) -> tuple[AccessPath, ...]:
     """The paths on plain columns that cover all rows: first the primary key, then the ready indexes."""
     primary = primary_path(table)
-    indexes = tuple(path_of(table, index) for index in table.indexes if index.is_ready and not index.expressions)
+    plain = (index for index in table.indexes if index.is_ready and not index.expressions and not index.is_inverted)
+    indexes = tuple(path_of(table, index) for index in plain)
     return indexes if primary is None else (primary, *indexes)
 
 

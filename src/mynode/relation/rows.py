@@ -107,14 +107,7 @@ class TableRows:
             return ()
         old = self.read_again(transaction, key)
         transaction.put(key, self.encode(row))
-        changed: list[IndexEntries] = []
-        for index in self.indexes:
-            if index.differs(old, row):
-                index.remove(transaction, old, key)
-                changed.append(index)
-            elif not index.index.is_ready:
-                index.keep(transaction, row, key)
-        return changed
+        return [index for index in self.indexes if index.change(transaction, old, row, key)]
 
     def remove(self, transaction: Transaction, key: bytes) -> None:
         """Delete the row at `key`, which the transaction has read, if it still exists."""

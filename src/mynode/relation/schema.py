@@ -13,6 +13,7 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
+from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
 from mynode.relation.routines import Trigger
@@ -161,19 +162,23 @@ class KeyColumn(Frozen):
 class Index(Frozen):
     """An index: one entry for each row, in the order of the columns. A partial index has only some of the rows.
 
+    An inverted index has an entry for each term of a row instead, and no order that a query could use.
+
     Attributes:
         id: with the table's id, the prefix of the entries' keys. It is never used again after the index is dropped.
         is_unique: no two rows have the same values, unless one of the values is NULL.
         is_constraint: the index belongs to a UNIQUE constraint of the same name.
         is_ready: False while the index is being built; changes of rows maintain it, but no query uses it yet.
         comment, constraint_comment: as for a `PrimaryKey`.
-        classes: the declared operator class of each column; empty if none has one. Only `pg_catalog` uses them.
+        classes: the declared operator class of each column; empty if none has one.
         condition: SQL text. If it is given, the index has only the rows for which it is TRUE.
         deferred: the constraint is INITIALLY DEFERRED.
         included: ordinals of the columns of INCLUDE, which have no effect.
         nulls_are_equal: NULLS NOT DISTINCT: a NULL conflicts with another NULL.
         is_primary: the constraint is a DEFERRABLE PRIMARY KEY. Rows cannot be stored by such a key, because a
             transaction can hold duplicates. So the table has no `PrimaryKey`, and only clients see this one.
+        method: the name after USING. With `classes`, it decides which terms an inverted index has.
+        searched_with: copies of the text search objects that its expressions use. Its entries depend on nothing else.
     """
 
     id: int
@@ -190,6 +195,9 @@ class Index(Frozen):
     deferred: bool = False
     nulls_are_equal: bool = False
     is_primary: bool = False
+    method: str = "btree"
+    is_inverted: bool = False
+    searched_with: Additions = NO_ADDITIONS
 
     @property
     def deferrable(self) -> bool:

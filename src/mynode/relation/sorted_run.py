@@ -56,9 +56,12 @@ class SortedRun:
                 for key, record in islice(found, INDEX_CHUNK_ROWS):
                     pause_if_due()
                     self.end = key + b"\0"
-                    if (entry := entries.key(rows.decode(record), key)) is not None:
+                    size += len(key)
+                    for entry in entries.keys(rows.decode(record), key):
                         chunk.append((entry, key, low))
-                    size += _OVERHEAD_BYTES + len(key) + len(entry or b"")
+                        size += _OVERHEAD_BYTES + len(key) + len(entry)
+                    if len(chunk) >= INDEX_CHUNK_ROWS:
+                        break
                 if self.end == low:
                     self.end = rows.high
                     break

@@ -223,5 +223,5 @@ def keys_of_rows(rows: Iterable[bytes], statement: Transaction, committed: Catal
         if record is not None and table in known and known[table][0].indexes:
             each = access.get(table) or access.setdefault(table, TableRows(known[table][0]))
             row = each.decode(record)
-            found.update(entry for index in each.indexes if (entry := index.key(row, key)) is not None)
+            found.update(entry for index in each.indexes for entry in index.keys(row, key))
     return found

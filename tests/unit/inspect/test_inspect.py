@@ -113,7 +113,7 @@ def test_check_finds_indexes_that_do_not_fit_their_tables(tmp_path: Path, mynode
         view = database.machine.view()
         rows = TableRows(Catalog.load(view).tables["t"])
         entries, key = rows.indexes[0], rows.key_of((1, None))
-        wrong = ((entries.key((1, 11), key), key), (entries.key((2, 20), key), None))
+        wrong = ((entries.keys((1, 11), key)[0], key), (entries.keys((2, 20), key)[0], None))
         database.apply(TransactionCommand(b"w" * 16, 1, 0, view.version, ReadSet(), wrong, b""))
         engine.checkpoint()
     code, out, _ = mynode("check", str(tmp_path))

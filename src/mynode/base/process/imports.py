@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from importlib import import_module
 from typing import Any
 
 from mynode.base.errors import LoadError
@@ -20,6 +21,18 @@ def late_import(purpose: str) -> Iterator[None]:
             f"the node cannot load its code for {purpose}: {error}",
             hint="Check the node's installation and its limit for open files.",
         ) from error
+
+
+class LateModule:
+    """Stands for a module, which is imported when one of its names is first used. That can raise `LoadError`."""
+
+    def __init__(self, module: str, purpose: str) -> None:
+        self._module = module
+        self._purpose = purpose
+
+    def __getattr__(self, name: str) -> Any:
+        with late_import(self._purpose):
+            return getattr(import_module(self._module), name)
 
 
 @contextmanager

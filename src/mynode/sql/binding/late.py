@@ -1,31 +1,26 @@
-"""The door to `mynode.sql.routines`: functions, procedures and triggers.
+"""The doors to subjects that a node imports on first use: routines, inverted indexes, and others.
 
-Routines run statements, so they are a layer above the engine; but statements also call routines. Every such call goes
-through `routines` below, which imports the package when it is first used. Search for `routines.` to find them all.
+They use the engine, so they are layers above it; but statements also need them. Every such call goes through one of
+the names below. Search for `routines.`, for example, to find them all.
 """
 
 from __future__ import annotations
 
 from contextvars import ContextVar
-from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
-from mynode.base.process.imports import late_import
+from mynode.base.process.imports import LateModule
 from mynode.relation.routines import Routine
 from mynode.sql.syntax import ast
 
-__all__ = ["CALLED", "routines"]
+__all__ = ["CALLED", "inverted", "routines"]
 
 if TYPE_CHECKING:
+    from mynode.sql.inverted import api as inverted
     from mynode.sql.routines import door as routines
 else:
-
-    class _Door:
-        def __getattr__(self, name: str) -> object:
-            with late_import("functions and triggers"):
-                return getattr(import_module("mynode.sql.routines.door"), name)
-
-    routines = _Door()
+    inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
+    routines = LateModule("mynode.sql.routines.door", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")
 """While a statement is planned: the calls of routines that were bound, also those in views, defaults and checks."""

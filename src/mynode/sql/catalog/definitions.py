@@ -25,6 +25,7 @@ from mynode.sql.binding.index_expressions import column_types, shown_expression,
 from mynode.sql.binding.names import full_type_name, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.catalog.index_methods import inverted_classes
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
 from mynode.sql.functions.formatting import quote_literal
 from mynode.sql.syntax import ast
@@ -33,10 +34,18 @@ from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import TEXTS, SqlType
 
 
+def method_of(index: Index | PrimaryKey) -> str:
+    """The name of an index's access method."""
+    return index.method if isinstance(index, Index) else "btree"
+
+
 def pattern_classes(table: Table, index: Index | PrimaryKey) -> list[str | None]:
     """For each column of an index, its operator class, unless this is the default for the type."""
     if isinstance(index, PrimaryKey) or not index.classes:
         return [None] * len(index.columns)
+    if index.method != "btree":
+        found = inverted_classes(index.method, column_types(table, index), index.classes)
+        return [None if each and each.is_default else name for name, each in zip(index.classes, found, strict=True)]
     declared = zip(index.classes, column_types(table, index), strict=True)
     return [name if name and "_pattern_" in name and type_.base in TEXTS else None for name, type_ in declared]
 
@@ -80,7 +89,7 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     unique = "UNIQUE " if isinstance(index, PrimaryKey) or index.is_unique or index.deferrable else ""
     name = shown(table.key) if pretty else f"{quoted(table.schema)}.{quoted(table.name)}"
     columns = index_columns(table, index, pretty=pretty)
-    text = f"CREATE {unique}INDEX {quoted(index.name)} ON {name} USING btree ({columns})"
+    text = f"CREATE {unique}INDEX {quoted(index.name)} ON {name} USING {method_of(index)} ({columns})"
     if isinstance(index, Index) and index.included:
         text += f" INCLUDE ({_names(table, index.included)})"
     text += _nulls(index)

@@ -9,6 +9,7 @@ from typing import Final
 from mynode.base.pausing import pause_if_due
 from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
+from mynode.sql.catalog.index_methods import CLASSES, METHODS, OperatorClass, inverted_class
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, conversion_functions, pseudo_type_rows, type_rows
@@ -22,7 +23,10 @@ from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import ANY, ARRAYS, REGISTERED, STORED_TYPES, TEXTS, ObjectId, Row, SqlType
 
 HEAP: Final = 2
-BTREE: Final = 403
+BTREE: Final = METHODS["btree"]
+_HANDLERS: Final = {"btree": "bt", "hash": "hash", "gist": "gist", "gin": "gin", "spgist": "spg", "brin": "brin"}
+"""How the names of the methods' handlers begin, in the order of their oids."""
+_FIRST_HANDLER: Final = 330
 _CATALOG: Final = SYSTEM_SCHEMAS[PG_CATALOG]
 _UTF8: Final = 6
 _FIRST_CAST: Final = 14_000
@@ -62,11 +66,33 @@ _FAMILIES: Final = {
 }
 
 
-def operator_class(type_: SqlType, declared: str | None) -> int:
+def operator_class(method: str, type_: SqlType, declared: str | None) -> int:
     """The oid of the declared operator class, or of the default for this type."""
+    if (inverted := inverted_class(method, type_, declared)) is not None:
+        return inverted.oid
     if declared in _CLASS_OF_NAME:
         return _CLASS_OF_NAME[declared]
     return _OF_ARRAYS if type_.base in ARRAYS else _CLASS_OF_TYPE.get(type_.oid, _OF_TEXTS)
+
+
+def _inverted_classes(objects: CatalogObjects) -> Iterator[tuple[OperatorClass, Row]]:
+    """The classes that the database has, each with its method, schema and owner. Each is a family of its own."""
+    for each in CLASSES:
+        if each.extension is None:
+            yield each, (METHODS[each.method], _CATALOG, OWNER)
+        elif (extension := objects.catalog.additions.extension(each.extension)) is not None:
+            yield each, (METHODS[each.method], objects.schemas[extension.schema], OWNER)
+
+
+def _operator_classes(objects: CatalogObjects) -> Iterator[Row]:
+    yield from ((*row, BTREE, _CATALOG, OWNER) for row in _OPERATOR_CLASSES)
+    for each, home in _inverted_classes(objects):
+        yield each.oid, each.name, each.oid, each.type.oid, each.is_default, *home
+
+
+def _operator_families(objects: CatalogObjects) -> Iterator[Row]:
+    yield from ((oid, name, BTREE, _CATALOG, OWNER) for oid, name in _FAMILIES.items())
+    yield from ((each.oid, each.name, *home) for each, home in _inverted_classes(objects))
 
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:
@@ -162,16 +188,20 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_am": Filling(
         "oid amname amhandler amtype",
         always(
-            (HEAP, "heap", ObjectId(3, "heap_tableam_handler"), "t"), (BTREE, "btree", ObjectId(330, "bthandler"), "i")
+            (HEAP, "heap", ObjectId(3, "heap_tableam_handler"), "t"),
+            *(
+                (METHODS[name], name, ObjectId(oid, f"{handler}handler"), "i")
+                for oid, (name, handler) in enumerate(_HANDLERS.items(), _FIRST_HANDLER)
+            ),
         ),
     ),
     "pg_catalog.pg_opclass": Filling(
         "oid opcname opcfamily opcintype opcdefault opcmethod opcnamespace opcowner",
-        always(*((*row, BTREE, _CATALOG, OWNER) for row in _OPERATOR_CLASSES)),
+        _operator_classes,
     ),
     "pg_catalog.pg_opfamily": Filling(
         "oid opfname opfmethod opfnamespace opfowner",
-        always(*((oid, name, BTREE, _CATALOG, OWNER) for oid, name in _FAMILIES.items())),
+        _operator_families,
     ),
     "pg_catalog.pg_collation": Filling(
         "oid collname collnamespace collowner collprovider collisdeterministic collencoding collcollate collctype",

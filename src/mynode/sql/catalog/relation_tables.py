@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import abc
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cache
+from functools import cache, partial
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
@@ -29,10 +29,12 @@ from mynode.sql.catalog.definitions import (
     default_of,
     index_definition,
     index_expressions,
+    method_of,
     pattern_classes,
 )
 from mynode.sql.catalog.filling import Filling
-from mynode.sql.catalog.fixed_tables import BTREE, HEAP, operator_class
+from mynode.sql.catalog.fixed_tables import HEAP, operator_class
+from mynode.sql.catalog.index_methods import METHODS
 from mynode.sql.catalog.objects import CatalogObjects, Relation, has_default, key_columns
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import COLLATIONS, facts_of
@@ -55,7 +57,6 @@ _ACTIONS: Final = {
     ReferentialAction.SET_DEFAULT: "d",
 }
 _IDENTITIES: Final = {None: "", Identity.ALWAYS: "a", Identity.BY_DEFAULT: "d", Identity.SERIAL: ""}
-_METHODS: Final = {"r": HEAP, "i": BTREE}
 
 
 # --- relations and their columns -------------------------------------------------------------------------------------
@@ -72,7 +73,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
                 relation.name,
                 objects.schemas[relation.schema],
                 OWNER if isinstance(of, SystemTable) else of.owner,
-                _METHODS.get(kind, 0),
+                HEAP * (kind == "r") if relation.index is None else METHODS[method_of(relation.index)],
                 relation.oid,
             ),
             *(-1.0, table is not None and bool(table.primary_key or table.indexes)),
@@ -174,7 +175,7 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             *(is_key, isinstance(index, PrimaryKey) or not index.deferrable, is_ready, True, True),
             Vector(ordinal + 1 for ordinal in (*(column.ordinal for column in columns), *included)),
             Vector(facts_of(type_).collation for type_ in types),
-            Vector(map(operator_class, types, pattern_classes(table, index))),
+            Vector(map(partial(operator_class, method_of(index)), types, pattern_classes(table, index))),
             Vector(column.descending + 2 * column.nulls_first for column in columns),
             *(index_expressions(index), index.condition if isinstance(index, Index) else None),
             isinstance(index, Index) and index.nulls_are_equal,

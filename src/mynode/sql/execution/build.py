@@ -22,7 +22,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import inverted, routines
 from mynode.sql.execution import (
     alter_table,
     changes,
@@ -404,7 +404,8 @@ class Builder:
             rows = rows.without_values()
         give = _given(node)
         if path is None:
-            return scan(rows, None, whole((rows.low, rows.high)), give)
+            table = scan(rows, None, whole((rows.low, rows.high)), give)
+            return table if node.search is None else inverted.searched(rows, node.search, table, with_key=give.with_key)
         match node.access:
             case plan.FullScan():
                 return scan(rows, path, whole(path.limits), give)
@@ -630,7 +631,7 @@ def _reads_at_once(node: plan.QueryNode) -> bool:
     match node:
         case plan.Filter() | plan.Project() | plan.Limit():
             return _reads_at_once(node.input)
-        case plan.Scan(path=path) if path is not None and not path.is_primary:
+        case plan.Scan(path=path, search=search) if search is not None or (path is not None and not path.is_primary):
             return False  # each row is read when the scan reaches its index entry
         case plan.Scan(access=plan.KeyPoints(keys)):
             return len(keys) == 1

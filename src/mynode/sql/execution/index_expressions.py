@@ -8,11 +8,13 @@ from datetime import datetime
 from random import Random
 from typing import Any, Final
 
-from mynode.relation.computed import Compute, use_expressions
+from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import bound_index, shown_keys
+from mynode.sql.binding.late import inverted
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
+from mynode.sql.plan.expressions import Expression, PlanColumn, columns_in
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
 
@@ -38,18 +40,30 @@ class _Expressions:
         columns = ColumnIds().of_table(table, table.name)
         bound = bound_index(table, index, columns)
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
-        compute = Compiler(columns).rows(bound.condition, values)
+        return _computing(columns, bound.condition, values)
 
-        def for_every_session(row: Row) -> Row | None:
-            if styles() is USUAL_STYLES:
-                return next(iter(compute((row,), NO_CONTEXT)), None)
-            with usual_styles():  # A cast to TEXT must find the entry that another session has written.
-                return for_every_session(row)
-
-        return for_every_session
+    def terms(self, table: Table, index: Index) -> RowTerms:
+        columns = ColumnIds().of_table(table, table.name)
+        bound = bound_index(table, index, columns)
+        compute, find = _computing(columns, bound.condition, bound.keys), inverted.term_finder(table, index)
+        used = {column for part in (*bound.keys, bound.condition) if part is not None for column in columns_in(part)}
+        ordinals = [ordinal for ordinal, column in enumerate(columns) if column in used]
+        return RowTerms(lambda row: () if (values := compute(row)) is None else find(values), ordinals)
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         return shown_keys(table, index.columns, pretty=True)
+
+
+def _computing(columns: Sequence[PlanColumn], condition: Expression | None, values: Sequence[Expression]) -> Compute:
+    compute = Compiler(columns).rows(condition, values)
+
+    def for_every_session(row: Row) -> Row | None:
+        if styles() is USUAL_STYLES:
+            return next(iter(compute((row,), NO_CONTEXT)), None)
+        with usual_styles():  # A cast to TEXT must find the entry that another session has written.
+            return for_every_session(row)
+
+    return for_every_session
 
 
 def install() -> None:

@@ -94,6 +94,8 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
                 yield "NULLS NOT DISTINCT"
             case Index(is_primary=True):
                 yield "a deferrable primary key"
+            case Index(method=method) if method != "btree":
+                yield f"an index USING {method}"
             case Check(not_valid=True) | ForeignKey(not_valid=True):
                 yield "NOT VALID"
             case View(options=(_, *_)):

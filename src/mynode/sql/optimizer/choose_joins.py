@@ -26,6 +26,7 @@ from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
+from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -95,10 +96,10 @@ def _lookup(node: plan.Join, condition: Expression) -> plan.LookupJoin | None:
         return _catalog_lookup(node, right, conditions)
     if not isinstance(right, plan.Scan):
         return None
-    table = replace(right, path=None, access=plan.FullScan(), settled=())
+    table = replace(right, path=None, access=plan.FullScan(), settled=(), search=None)
     conditions = (*(as_outer(part, left_columns) for part in conditions), *right.settled)
     filtered = plan.Filter(table, conjunction(conditions) or condition)
-    lookup = unite_indexes(use_index(filtered))
+    lookup = use_inverted_index(unite_indexes(use_index(filtered)))
     scans = [below for below in nodes(lookup) if isinstance(below, plan.Scan)]
     if all(_is_by_key(scan, left_columns) for scan in scans):
         return plan.LookupJoin(node.kind, node.left, lookup, node.rows)

@@ -38,6 +38,8 @@ _RANGE: Final = 0.1
 """The share of rows that pass one bound of a range, or an equality without an index; also groups per row."""
 _EQUAL: Final = 0.02
 """The share of rows with the same value in one column of an index."""
+_SEARCHED: Final = 0.002
+"""The share of rows that a search of an inverted index leaves."""
 _MATCHED: Final = 0.5
 """The share of rows that pass an EXISTS, or a NOT EXISTS."""
 _ROWS_PER_VALUE: Final = 10
@@ -94,6 +96,8 @@ def rows_with_value(column: PlanColumn) -> float:
 
 
 def _scanned(scan: plan.Scan) -> float:
+    if scan.search is not None and scan.path is None:
+        return max(1, scan.table_rows * _SEARCHED)
     match scan.access:
         case plan.FullScan():
             return scan.table_rows * prod(map(_passing_share, scan.settled))  # the conditions of a partial index

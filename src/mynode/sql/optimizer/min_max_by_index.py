@@ -77,7 +77,7 @@ def _ordered(
     so its rows come in the order of `b`.
     """
     fixed = _fixed_columns(scan.access)
-    if fixed is None:
+    if fixed is None or scan.search is not None:
         return None
     if scan.path is not None:
         paths = [(scan.path, keys_of(scan, scan.path))]

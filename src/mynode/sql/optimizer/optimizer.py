@@ -35,6 +35,7 @@ from mynode.sql.optimizer.top_n import top_n
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
+from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 
 RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
@@ -50,6 +51,7 @@ RULES: Final[tuple[Rule, ...]] = (
     push_down_limits,
     use_index,
     unite_indexes,  # where no single index helps
+    use_inverted_index,  # after use_index, whose choice it can replace
     join_aggregates,  # after use_index: sub-queries that can use an index stay
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has

@@ -53,11 +53,11 @@ def _ordered_scan(
         return _ordered_by(scan, scan.path, keys_of(scan, scan.path), keys)
     for usable in usable_paths(scan, conditions):
         path = usable.path
-        if path.is_primary or any_index:
+        if path.is_primary or (any_index and scan.search is None):
             ordered = _ordered_by(scan, path, usable.keys, keys)
             if ordered is not None:
                 is_table_order = path.is_primary and not ordered.reverse
-                return scan if is_table_order else replace(ordered, path=path)
+                return scan if is_table_order else None if scan.search else replace(ordered, path=path)
     return None
 
 

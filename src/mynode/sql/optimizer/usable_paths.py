@@ -54,7 +54,7 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
     for path in access_paths(scan.table):
         yield UsablePath(path, _columns(scan, path))
     for computed in scan.computed:
-        if all(all_imply(conditions, wanted) for wanted in computed.conditions):
+        if not computed.is_inverted and all(all_imply(conditions, wanted) for wanted in computed.conditions):
             settled = tuple(part for part in conditions if any(implies(known, part) for known in computed.conditions))
             yield UsablePath(computed.path, computed.keys, settled, bool(computed.conditions))
 
@@ -69,7 +69,7 @@ def _columns(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
 
 
 def note_computed_paths(node: plan.QueryNode) -> plan.QueryNode:
-    """The rule that writes into each scan the indexes of its table that contain expressions.
+    """The rule that writes into each scan the indexes of its table that contain expressions or are inverted.
 
     Their expressions are changed by the same rules as those of the query, so that equal ones stay equal.
     """
@@ -77,11 +77,11 @@ def note_computed_paths(node: plan.QueryNode) -> plan.QueryNode:
         return node
     computed = []
     for index in node.table.indexes:
-        if index.is_ready and index.expressions:
+        if index.is_ready and (index.expressions or index.is_inverted):
             bound = bound_index(node.table, index, node.table_columns)
             keys = tuple(with_in_lists(folded(key)) for key in bound.keys)
             conditions = () if bound.condition is None else conjuncts(with_in_lists(folded(bound.condition)))
-            computed.append(plan.ComputedPath(path_of(node.table, index), keys, conditions))
+            computed.append(plan.ComputedPath(path_of(node.table, index), keys, conditions, index.is_inverted))
     return replace(node, computed=tuple(computed)) if computed else node
 
 

@@ -372,6 +372,10 @@ def _scan(scan: plan.Scan) -> _Shown:
     name = table.name if alias in (None, table.name) else f"{table.name} {alias}"
     path = scan.path
     facts = {"Relation Name": table.name, "Alias": alias or table.name}
+    if path is None and scan.search is not None:
+        indexes, details = ", ".join(scan.search.indexes), (f"Index Cond: {describe(scan.search.condition)}",)
+        facts = {"Node Type": "Inverted Index Scan", "Index Name": indexes, **facts}
+        return _Shown(f"Inverted Index Scan using {indexes} on {name}", details, facts=facts)
     if path is None:
         return _Shown(f"Seq Scan on {name}", facts={"Node Type": "Seq Scan", **facts})
     kind = "Index Only Scan" if scan.bare and not path.is_primary else "Index Scan"

@@ -41,8 +41,9 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
         case plan.ValueRows(rows):
             for row in rows:
                 yield from row
-        case plan.Scan(access=access):
+        case plan.Scan(access=access, search=search):
             yield from _expressions_of_access(access)
+            yield from () if search is None else search.values
         case plan.CatalogRows(key=(_, value)):
             yield value
         case plan.FunctionRows(arguments=arguments):

@@ -14,9 +14,10 @@ up the ordinals when it builds the operators.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.relation.paths import AccessPath
@@ -77,11 +78,29 @@ class ComputedPath(Frozen):
     Attributes:
         keys: the values of the path's columns.
         conditions: the path has only the rows that pass all of them.
+        is_inverted: it is an inverted index, which can only be searched (`IndexSearch`).
     """
 
     path: AccessPath
     keys: tuple[Expression, ...]
     conditions: tuple[Expression, ...]
+    is_inverted: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class IndexSearch:
+    """A search of inverted indexes, which rules out rows that cannot pass `condition` (see `sql.inverted`).
+
+    Attributes:
+        values: the operands in the condition that do not depend on the row.
+        search: returns a `relation.postings.Search`. It gets an iterator of these values, the key prefixes of the
+            indexes by name, and the context.
+    """
+
+    indexes: tuple[str, ...]
+    condition: Expression
+    values: tuple[Expression, ...]
+    search: Callable[..., Any] = field(compare=False)
 
 
 # --- queries ----------------------------------------------------------------------------------------------------------
@@ -155,6 +174,7 @@ class Scan:
         bare: only the number of rows matters: they have no columns, and are counted in an index if one is read.
         unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
         computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
+        search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
     """
 
     table: Table
@@ -168,6 +188,7 @@ class Scan:
     bare: bool = False
     unused: frozenset[int] = field(default=frozenset(), compare=False)
     computed: tuple[ComputedPath, ...] = field(default=(), compare=False)
+    search: IndexSearch | None = None
 
     @property
     def columns(self) -> tuple[PlanColumn, ...]:

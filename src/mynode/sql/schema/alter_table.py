@@ -53,6 +53,7 @@ from mynode.sql.schema.generated import (
 )
 from mynode.sql.schema.indexes import change_expressions, unique_index
 from mynode.sql.schema.moving import move_table
+from mynode.sql.schema.operator_classes import with_checked_classes
 from mynode.sql.schema.renaming import rename_column
 from mynode.sql.schema.sequences import (
     changed_sequence,
@@ -377,6 +378,12 @@ class _Alteration:
         self._checks += [check.name for check in self._table.checks if not check.not_valid]
         self._change_column(ordinal, changed)
         self._rewrites = True
+        additions = self._tables.catalog.additions
+        indexes = tuple(
+            each if each.method == "btree" else with_checked_classes(self._table, each, additions)
+            for each in self._table.indexes
+        )
+        self._table = replace(self._table, indexes=indexes)
 
     def _references_of(self, ordinal: int, changed: Column, at: int) -> Iterator[str]:
         """The names of the table's foreign keys that must be checked when a column changes its type.

@@ -12,6 +12,7 @@ from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateColumnError,
     DuplicateTableError,
+    FeatureNotSupportedError,
     InvalidObjectDefinitionError,
     InvalidTableDefinitionError,
     ProgramLimitExceededError,
@@ -30,9 +31,9 @@ from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
-from mynode.sql.plan.result import Notice
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
+from mynode.sql.schema.operator_classes import with_checked_classes
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
@@ -40,12 +41,6 @@ from mynode.values.types import is_stored
 
 _INDEX: Final = "idx"
 _CONSTRAINT: Final = "key"
-_NEVER: Final = "false"
-"""The condition of a GIN index. It can be declared, so that migrations run, but has no entries."""
-_GIN_IS_EMPTY: Final = (
-    "GIN indexes are not used: searches read the whole table. To find single values, index an expression "
-    "such as ((data ->> 'key'))"
-)
 _MUTABLE_KEY: Final = "functions in index expression must be marked IMMUTABLE"
 _MUTABLE_CONDITION: Final = "functions in index predicate must be marked IMMUTABLE"
 
@@ -68,13 +63,13 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
         condition, _ = immutable(
             statement.where, _MUTABLE_CONDITION, lambda node: bind_index_condition(node, table, row)
         )
-    if statement.is_gin:
-        condition = _NEVER
-        tables.notices.append(Notice(_GIN_IS_EMPTY, "01000", "WARNING"))
-    draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included)
+    draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
+    draft = with_checked_classes(table, draft, tables.catalog.additions)
+    if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
+        raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
     if statement.name is None:
         names = default_names(table.name, column_names(table, draft), _INDEX)
         drafts = (replace(draft, name=name) for name in names)

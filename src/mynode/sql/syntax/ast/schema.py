@@ -481,7 +481,7 @@ class CreateIndex(Located):
 
     Attributes:
         name: None if not given. Then the planner chooses a name as PostgreSQL does. IF NOT EXISTS requires a name.
-        is_gin: whether it is declared `USING gin`.
+        method: the name after USING.
     """
 
     name: Identifier | None
@@ -492,7 +492,7 @@ class CreateIndex(Located):
     included: tuple[Identifier, ...]
     where: StoredExpression | None
     position: int
-    is_gin: bool = False
+    method: str = "btree"
     nulls_are_equal: bool = False
 
 

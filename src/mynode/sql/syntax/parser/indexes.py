@@ -12,7 +12,6 @@ from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_column,
-    parse_operator_class,
     parse_table,
     skip_only,
     skip_storage_parameters,
@@ -21,17 +20,16 @@ from mynode.sql.syntax.parser.order import parse_direction
 from mynode.sql.syntax.parser.tables import parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.tokens import IDENTIFIER
 
-_METHODS: Final = ("btree", "hash", "gin")
-"""`btree` and `hash` create the same kind of index, which can do everything that a hash index can."""
-_LATER_METHODS: Final = {
-    "brin": "A btree index finds ranges, too.",
-    "gist": "A btree index finds single values and ranges.",
-    "spgist": "A btree index finds single values and ranges.",
-}
+_METHODS: Final = ("btree", "hash", "gin", "gist", "spgist", "brin")
+_STORAGE_PARAMETERS: Final = (
+    *("autosummarize", "buffering", "deduplicate_items", "fastupdate"),
+    *("fillfactor", "gin_pending_list_limit", "pages_per_range"),
+)
+_CLASS_PARAMETERS: Final = frozenset(("siglen", "values_per_range", "n_distinct_per_range", "false_positive_rate"))
 
 
 def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.CreateIndex:
-    """`[CONCURRENTLY] [IF NOT EXISTS] [name] ON table [USING btree] (column, ...) [INCLUDE (...)] [WHERE condition]`.
+    """`[CONCURRENTLY] [IF NOT EXISTS] [name] ON table [USING name] (column, ...) [INCLUDE (...)] [WHERE condition]`.
 
     The words CREATE INDEX are already taken.
     """
@@ -45,32 +43,26 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     skip_only(cursor)
     table = parse_table(cursor)
     method = _parse_method(cursor) if cursor.accept("USING") else "btree"
-    if unique and method == "gin":
-        raise FeatureNotSupportedError('access method "gin" does not support unique indexes', position=position)
+    if unique and method != "btree":
+        raise FeatureNotSupportedError(f'access method "{method}" does not support unique indexes', position=position)
     columns = parse_index_columns(cursor)
     included = parse_included(cursor)
     nulls_are_equal = parse_nulls(cursor)
     if cursor.accept("WITH"):
-        skip_storage_parameters(cursor)
+        skip_storage_parameters(cursor, _STORAGE_PARAMETERS)
     if cursor.token.value == "tablespace":
         raise cursor.unsupported("TABLESPACE of an index is")
     where = parse_stored_expression(cursor) if cursor.accept("WHERE") else None
     return ast.CreateIndex(
-        name, unique, if_not_exists, table, columns, included, where, position, method == "gin", nulls_are_equal
+        name, unique, if_not_exists, table, columns, included, where, position, method, nulls_are_equal
     )
 
 
 def _parse_method(cursor: Cursor) -> str:
     name = cursor.name("a method")
-    if name.value in _LATER_METHODS:
-        raise FeatureNotSupportedError(
-            f"index method {name.value} is not supported",
-            position=name.position,
-            hint=_LATER_METHODS[name.value],
-        )
     if name.value not in _METHODS:
         raise UndefinedObjectError(f'access method "{name.value}" does not exist', position=name.position)
-    return name.value
+    return "btree" if name.value == "hash" else name.value  # A btree can do everything that a hash index can.
 
 
 def parse_index_columns(cursor: Cursor) -> tuple[ast.IndexColumn, ...]:
@@ -97,5 +89,7 @@ def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:
         value = parse_column(cursor)
     if cursor.accept("COLLATE"):
         parse_collation(cursor)
-    operator_class = parse_operator_class(cursor) if cursor.symbol == IDENTIFIER else None
+    operator_class = parse_table(cursor).name if cursor.symbol == IDENTIFIER else None
+    if operator_class is not None and cursor.symbol == "(":
+        skip_storage_parameters(cursor, _CLASS_PARAMETERS)
     return ast.IndexColumn(value, *parse_direction(cursor), operator_class)

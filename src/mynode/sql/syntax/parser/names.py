@@ -108,27 +108,6 @@ def skip_storage_parameters(cursor: Cursor, known: Container[str] = _STORAGE_PAR
             return
 
 
-_OPERATOR_CLASSES: Final = frozenset(
-    {
-        *(f"{name}_ops" for name in ("array", "bool", "bpchar", "bytea", "char", "date", "float4", "float8", "int2")),
-        *(f"{name}_ops" for name in ("int4", "int8", "name", "numeric", "oid", "text", "timestamp", "timestamptz")),
-        *(f"{name}_ops" for name in ("time", "timetz", "interval")),
-        *(f"{name}_ops" for name in ("uuid", "varchar", "text_pattern", "varchar_pattern", "bpchar_pattern")),
-        *("jsonb_ops", "jsonb_path_ops"),
-    }
-)
-
-
-def parse_operator_class(cursor: Cursor) -> str:
-    """`[schema.]class` after a column of an index. It has no effect, because each type has only one order here."""
-    name = parse_table(cursor)
-    if name.name not in _OPERATOR_CLASSES:
-        raise UndefinedObjectError(
-            f'operator class "{name.name}" does not exist for access method "btree"', position=name.position
-        )
-    return name.name
-
-
 def parse_cascade(cursor: Cursor) -> bool:
     """`[CASCADE | RESTRICT]`. Returns whether it is CASCADE."""
     cascade = cursor.accept("CASCADE")

@@ -1,0 +1,91 @@
+"""Extensions and text search objects as the catalog stores them. `mynode.sql.extensions` and `mynode.sql.text_search`
+give them their meaning.
+
+A database has few of them and changes them rarely, so they share one record: a msgpack array of the fields of
+`Additions`. Add new fields at the end, with defaults.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from mynode.base.frozen import Frozen
+from mynode.relation.roles import SUPERUSER_ID
+
+
+class Extension(Frozen):
+    """An installed extension. Its types, functions and operators are built in, and have no records."""
+
+    id: int
+    schema: str
+    name: str
+    owner: int = SUPERUSER_ID
+    comment: str | None = None
+
+
+class Dictionary(Frozen):
+    """A text search dictionary, which turns a word into a lexeme.
+
+    Attributes:
+        id: its oid. Those of the built-in dictionaries are PostgreSQL's.
+        template: `simple`, `snowball` or `unaccent`.
+        options: the names and values of the template's options.
+    """
+
+    id: int
+    schema: str
+    name: str
+    template: str
+    options: tuple[tuple[str, str], ...] = ()
+    owner: int = SUPERUSER_ID
+    comment: str | None = None
+
+
+class Configuration(Frozen):
+    """A text search configuration.
+
+    Attributes:
+        id: as for a `Dictionary`.
+        mapping: for each kind of token that is indexed, its number and copies of its dictionaries, in their order.
+    """
+
+    id: int
+    schema: str
+    name: str
+    mapping: tuple[tuple[int, tuple[Dictionary, ...]], ...] = ()
+    owner: int = SUPERUSER_ID
+    comment: str | None = None
+
+
+class Additions(Frozen):
+    """What a database has beyond the built-in objects, each in the order of creation."""
+
+    extensions: tuple[Extension, ...] = ()
+    dictionaries: tuple[Dictionary, ...] = ()
+    configurations: tuple[Configuration, ...] = ()
+
+    def __bool__(self) -> bool:
+        return bool(self.extensions or self.dictionaries or self.configurations)
+
+    def all(self) -> tuple[Extension | Dictionary | Configuration, ...]:
+        """The objects of all three kinds."""
+        return (*self.extensions, *self.dictionaries, *self.configurations)
+
+    def extension(self, name: str) -> Extension | None:
+        """The extension with this name, if it is installed."""
+        return next((each for each in self.extensions if each.name == name), None)
+
+
+NO_ADDITIONS: Final = Additions()
+
+
+def encode_additions(additions: Additions) -> bytes | None:
+    """The record; None if it would be empty."""
+    return msgspec.msgpack.encode(additions) if additions else None
+
+
+def decode_additions(record: bytes | None) -> Additions:
+    """The inverse of `encode_additions`."""
+    return NO_ADDITIONS if record is None else msgspec.msgpack.decode(record, type=Additions)

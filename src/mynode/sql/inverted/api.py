@@ -1,0 +1,5 @@
+"""Everything that the engine uses of this package, through `binding.late`."""
+
+from mynode.sql.inverted.classes import term_finder as term_finder
+from mynode.sql.inverted.conditions import search_for as search_for
+from mynode.sql.inverted.scan import searched as searched

@@ -1,0 +1,80 @@
+"""Finds the code of operator classes, and has that of arrays and whole values."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from typing import Any, Final
+
+from mynode.base.pausing import with_pauses
+from mynode.base.process.imports import LateModule
+from mynode.relation.postings import NOTHING, Search, all_of, any_of
+from mynode.relation.schema import Index, Table
+from mynode.sql.binding.index_expressions import column_types
+from mynode.sql.catalog.index_methods import inverted_classes
+from mynode.sql.inverted.documents import DOCUMENTS, PATHS
+from mynode.sql.inverted.terms import Column, Terms, encoded
+from mynode.values.arrays import elements
+from mynode.values.key_codec import encode_value
+from mynode.values.types import Row, Value
+
+_EMPTY: Final = b""
+"""The term of an empty array, which every array contains."""
+
+
+def _of_array(array: tuple[Any, ...]) -> Iterable[bytes]:
+    return (encode_value(each) for each in elements(array) if each is not None) if array else (_EMPTY,)
+
+
+def _equals(column: Column, value: Value) -> Search:
+    return NOTHING if value is None else column.has(encode_value(value))
+
+
+def _contains(column: Column, array: tuple[Any, ...]) -> Search:
+    return all_of(_equals(column, each) for each in elements(array))
+
+
+def _overlaps(column: Column, array: tuple[Any, ...]) -> Search:
+    return any_of(_equals(column, each) for each in elements(array))
+
+
+def _is_within(column: Column, array: tuple[Any, ...]) -> Search:
+    return any_of((column.has(_EMPTY), _overlaps(column, array)))
+
+
+def _is_same(column: Column, array: tuple[Any, ...]) -> Search:
+    return all_of(map(column.has, _of_array(array)))
+
+
+_ELEMENTS: Final = Terms(
+    _of_array,
+    {
+        **dict.fromkeys((("@>", 0), ("<@", 1)), _contains),
+        **dict.fromkeys((("<@", 0), ("@>", 1)), _is_within),
+        **dict.fromkeys((("&&", 0), ("&&", 1)), _overlaps),
+        **dict.fromkeys((("=", 0), ("=", 1)), _is_same),
+    },
+)
+_WHOLE_VALUES: Final = Terms(lambda value: (encode_value(value),), dict.fromkeys((("=", 0), ("=", 1)), _equals))
+_HERE: Final = {"elements": _ELEMENTS, "documents": DOCUMENTS, "paths": PATHS}
+
+
+def classes_of(table: Table, index: Index) -> list[Terms]:
+    """The code for each column of an inverted index."""
+    found = inverted_classes(index.method, column_types(table, index), index.classes)
+    return [_WHOLE_VALUES if each is None else _HERE.get(each.terms) or _imported(each.terms) for each in found]
+
+
+def _imported(module: str) -> Terms:
+    terms: Terms = LateModule(f"mynode.sql.{module}", "an operator class").TERMS
+    return terms
+
+
+def term_finder(table: Table, index: Index) -> Callable[[Row], Collection[bytes]]:
+    """A function from the values of the index's columns to their encoded terms."""
+    classes = classes_of(table, index)
+    return lambda values: {
+        encoded(ordinal, term): None
+        for ordinal, (value, terms) in enumerate(zip(values, classes, strict=True))
+        if value is not None
+        for term in with_pauses(terms.of_value(value))
+    }

@@ -1,0 +1,98 @@
+"""Finds the parts of a condition that the inverted indexes of a table can answer.
+
+AND keeps the parts that some index answers. OR needs an index for each operand, but they can be different indexes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import pause_if_due
+from mynode.relation.postings import NOTHING, Search, all_of, any_of
+from mynode.sql import plan
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.inverted.classes import classes_of
+from mynode.sql.inverted.terms import Column, Terms
+from mynode.sql.plan.expressions import And, Call, Expression, Or, conjuncts, is_fixed
+from mynode.sql.plan.implication import all_imply
+from mynode.values.types import INTEGERS, TEXT, VARCHAR, SqlType, Value, holds_the_same
+
+
+class _Key(Frozen):
+    """A column of an index."""
+
+    index: str
+    ordinal: int
+    value: Expression
+    terms: Terms
+
+
+def search_for(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.IndexSearch | None:
+    """The search for the rows that can pass all conditions; None if no inverted index helps."""
+    keys: list[_Key] = []
+    for computed in scan.computed:
+        index = scan.table.index(computed.path.name)
+        if index and index.is_inverted and all(all_imply(conditions, each) for each in computed.conditions):
+            pairs = zip(computed.keys, classes_of(scan.table, index), strict=True)
+            keys += [_Key(index.name, ordinal, _bare(value), terms) for ordinal, (value, terms) in enumerate(pairs)]
+    return _search(And(tuple(conditions)), keys)
+
+
+def _search(condition: Expression, keys: Sequence[_Key]) -> plan.IndexSearch | None:
+    pause_if_due()
+    match condition:
+        case And():
+            parts = [part for each in conjuncts(condition) if (part := _search(each, keys))]
+            return _combined(parts, And, all_of) if parts else None
+        case Or(operands):
+            parts = [part for each in operands if (part := _search(each, keys))]
+            return _combined(parts, Or, any_of) if len(parts) == len(operands) else None
+        case Call(function) if function.routine is None:
+            return next(filter(None, (_by_key(condition, key) for key in keys)), None)
+    return None
+
+
+def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
+    for ordinal, argument in enumerate(call.arguments):
+        find = key.terms.finders.get((call.function.name, ordinal))
+        others = (*call.arguments[:ordinal], *call.arguments[ordinal + 1 :])
+        if find is not None and _bare(argument) == key.value and all(map(is_fixed, others)):
+            return plan.IndexSearch((key.index,), call, others, _finding(find, key, len(others)))
+    return None
+
+
+def _finding(find: Callable[..., Search], key: _Key, count: int) -> Callable[..., Search]:
+    def search(values: Iterator[Value], prefixes: Mapping[str, bytes], context: ExecutionContext) -> Search:
+        own = [next(values) for _ in range(count)]
+        return NOTHING if None in own else find(Column(prefixes[key.index], key.ordinal, context), *own)
+
+    return search
+
+
+def _combined(
+    parts: Sequence[plan.IndexSearch], logical: type[And | Or], combine: Callable[[list[Search]], Search]
+) -> plan.IndexSearch:
+    if len(parts) == 1:
+        return parts[0]
+    return plan.IndexSearch(
+        tuple(dict.fromkeys(name for part in parts for name in part.indexes)),
+        logical(tuple(part.condition for part in parts)),
+        tuple(value for part in parts for value in part.values),
+        lambda *given: combine([part.search(*given) for part in parts]),
+    )
+
+
+def _bare(value: Expression) -> Expression:
+    """The value without casts that keep its terms, such as that from `varchar[]` to `text[]`."""
+    while isinstance(value, Call) and value.function.name == f"{CAST_SYMBOL}{value.type}":
+        source, target = value.arguments[0].type, value.type
+        if source is target or not _keeps_terms(source.element or source, target.element or target):
+            break
+        value = value.arguments[0]
+    return value
+
+
+def _keeps_terms(source: SqlType, target: SqlType) -> bool:
+    return holds_the_same(source, target) and target in (TEXT, VARCHAR, *INTEGERS)

@@ -1,0 +1,62 @@
+"""What an operator class must provide, and how its terms become parts of keys.
+
+| key of an entry                                                                                      | value     |
+|------------------------------------------------------------------------------------------------------|-----------|
+| the index's prefix; the column's number from 1, 1 byte; the term, encoded as BYTEA; the row's key    | row's key |
+| from its 6th byte on                                                                                 |           |
+
+A long term is cut, and ends with a checksum of the whole. Terms are stored, so a class must never change its terms.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Final, TypeAlias
+from zlib import crc32
+
+from mynode.base.frozen import Frozen
+from mynode.relation.postings import Search, with_prefix, with_term
+from mynode.sql.execution.context import ExecutionContext
+from mynode.values.key_codec import encode_value
+
+_LONGEST: Final = 120
+"""The bytes of a term that are kept."""
+
+
+def encoded(column: int, term: bytes) -> bytes:
+    """The part of an entry's key for a term of the column with this ordinal in the index."""
+    if len(term) > _LONGEST:
+        term = term[:_LONGEST] + crc32(term).to_bytes(4)
+    return bytes((column + 1,)) + encode_value(term)
+
+
+class Column(Frozen):
+    """One column of an index, for one execution of a search."""
+
+    prefix: bytes
+    ordinal: int
+    context: ExecutionContext
+
+    def has(self, term: bytes) -> Search:
+        """The rows with this term."""
+        return with_term(self.prefix + encoded(self.ordinal, term))
+
+    def has_prefix(self, start: bytes) -> Search:
+        """The rows with a term that begins like this. Both must be UTF-8."""
+        return with_prefix(self.prefix + encoded(self.ordinal, start[:_LONGEST])[:-1])
+
+
+Finder: TypeAlias = Callable[..., Search]
+"""Gets a `Column` and the other arguments of a condition, none of them NULL. Returns what a row needs to pass it."""
+
+
+class Terms(Frozen):
+    """The code of an operator class.
+
+    Attributes:
+        of_value: the terms of a value that is not NULL. They may repeat.
+        finders: by the name of an operator or function, and the ordinal of its argument that is the column.
+    """
+
+    of_value: Callable[[Any], Iterable[bytes]]
+    finders: Mapping[tuple[str, int], Finder]

@@ -1,0 +1,61 @@
+"""Checks the operator classes of an index against its method and the types of its columns."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.sql_errors import DatatypeMismatchError, UndefinedObjectError
+from mynode.relation.extensions import Additions
+from mynode.relation.schema import Index, Table
+from mynode.sql.binding.index_expressions import column_types
+from mynode.sql.catalog.index_methods import CLASSES, OperatorClass, inverted_classes
+from mynode.values.types import INET, TEXTS, SqlType, has_rows, is_comparable
+
+_OF_VALUES: Final = re.compile(
+    "(?:array|bool|bpchar|bytea|char|citext|date|enum|float[48]|inet|int[248]|interval|jsonb|name|numeric|oid|range|"
+    "text|time|timestamp|timestamptz|timetz|tsquery|tsvector|uuid|varchar|multirange|gist_[a-z0-9]+)"
+    "(?:_pattern|_minmax|_minmax_multi|_bloom|_inclusion)?_ops"
+)
+"""The classes that index whole values. They have no effect, because each type has only one order here."""
+_FOR_VALUES: Final = {"gin": "btree_gin", "gist": "btree_gist"}
+"""The extensions that let these methods index whole values of ordinary types."""
+
+
+def with_checked_classes(table: Table, index: Index, additions: Additions) -> Index:
+    """The index, marked as inverted if it is. Raises `UndefinedObjectError` or `DatatypeMismatchError`."""
+    types = column_types(table, index)
+    found = inverted_classes(index.method, types, index.classes)
+    for type_, declared, known in zip(types, index.classes or [None] * len(types), found, strict=True):
+        if known is None or not _is_installed(known, additions):
+            _check_whole_values(index.method, type_, declared, additions)
+    return replace(index, is_inverted=index.method == "gin" or any(found))
+
+
+def _is_installed(known: OperatorClass, additions: Additions) -> bool:
+    return known.extension is None or additions.extension(known.extension) is not None
+
+
+def _check_whole_values(method: str, type_: SqlType, declared: str | None, additions: Additions) -> None:
+    if any((each.name, each.method) == (declared, method) and _is_installed(each, additions) for each in CLASSES):
+        raise DatatypeMismatchError(f'operator class "{declared}" does not accept data type {type_.base}')
+    if declared is not None and not _OF_VALUES.fullmatch(declared):
+        owner = next((each.extension for each in CLASSES if (each.name, each.method) == (declared, method)), None)
+        raise UndefinedObjectError(
+            f'operator class "{declared}" does not exist for access method "{method}"',
+            hint=owner and f"Run CREATE EXTENSION {owner}.",
+        )
+    needed = _FOR_VALUES.get(method)
+    if needed is None or (method == "gist" and (type_ is INET or type_.category.value == "R")):
+        return
+    is_plain = is_comparable(type_) and type_.element is None and not has_rows(type_)
+    if not is_plain or additions.extension(needed) is None:
+        hint = "You must specify an operator class for the index."
+        if type_.base in TEXTS:
+            hint = f"For LIKE and similarity, use {method}_trgm_ops of pg_trgm. For =, run CREATE EXTENSION {needed}."
+        elif is_plain:
+            hint = f"Run CREATE EXTENSION {needed}."
+        raise UndefinedObjectError(
+            f'data type {type_.base} has no default operator class for access method "{method}"', hint=hint
+        )
