@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import FeatureNotSupportedError, ReadOnlyTransactionError
+from mynode.base.sql_errors import FeatureNotSupportedError, ReadOnlyTransactionError, SqlError
 from mynode.relation.catalog import read_catalog
 from mynode.relation.roles import USAGE
 from mynode.relation.routines import Routine
@@ -46,10 +46,14 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
         if not context.transaction.record_reads:
             raise ReadOnlyTransactionError("cannot change a routine or a trigger in a read-only transaction")
         names = TableNames(context.unrecorded_catalog())
-        if isinstance(statement, syntax.TriggerChange):
-            tag = change_trigger(statement, names, context)
-        else:
-            tag = change_routine(statement, names, context)
+        try:
+            if isinstance(statement, syntax.TriggerChange):
+                tag = change_trigger(statement, names, context)
+            else:
+                tag = change_routine(statement, names, context)
+        except SqlError:  # A routine can catch the error, and the view may be outdated.
+            read_catalog(context.transaction)
+            raise
         if names.notices:  # IF EXISTS may have skipped something.
             read_catalog(context.transaction)
         return Completion(tag, -1, notices=tuple(names.notices))
