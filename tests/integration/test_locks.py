@@ -57,7 +57,7 @@ async def test_locks_hold_for_many_rows_in_sub_queries_and_in_views(nursery, aut
 
 async def test_waiters_are_served_in_their_order(nursery, autojump_clock):
     async with users(nursery, *TABLE) as (_, (a, b, c)):
-        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR SHARE")
+        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR NO KEY UPDATE")
         second = await b.waits("BEGIN", "UPDATE t SET n = 11 WHERE id = 1")
         third = await c.waits("BEGIN", "SELECT n FROM t WHERE id = 1 FOR SHARE")
         await a("COMMIT")
@@ -65,6 +65,50 @@ async def test_waiters_are_served_in_their_order(nursery, autojump_clock):
         await third.goes_on()
         await b("COMMIT")
         assert await third.result() == [11]
+
+
+async def test_for_share_overtakes_a_writer_but_not_for_ever(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        share = "SELECT n FROM t WHERE id = 1 FOR SHARE NOWAIT"
+        await a("BEGIN", share)
+        writer = await b.waits("UPDATE t SET n = 11 WHERE id = 1")
+        assert [await c(share) for _ in range(17)] == [[10]] * 16 + ["55P03"]
+        await a("COMMIT")
+        assert await writer.result() == []
+
+
+async def test_a_transaction_that_raises_its_level_keeps_its_view_and_fails_early(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        for user in (b, c):
+            await user("BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT n FROM t WHERE id = 2")
+        await a("BEGIN", "UPDATE t SET n = 11 WHERE id = 1")
+        waiting = await b.waits("UPDATE t SET n = n + 1 WHERE id = 1")
+        await a("COMMIT")
+        assert await waiting.result() == "40001"
+        await a("UPDATE t SET n = 21 WHERE id = 2")
+        assert await c("DELETE FROM t WHERE id = 3") == "40001"
+
+
+async def test_a_table_keeps_its_columns_for_a_transaction_that_has_queried_it(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        await b("BEGIN", "SELECT * FROM t")
+        assert await a("COMMENT ON TABLE t IS 'x'", "CREATE INDEX ON t (n)") == []
+        waiting = await a.waits("ALTER TABLE t DROP n")
+        assert await c("BEGIN", "SELECT max(n) FROM t") == [30]  # It neither waits nor holds up the change.
+        assert await b("UPDATE t SET n = 0 WHERE id = 1 RETURNING n") == [0]
+        await b("COMMIT")
+        assert await waiting.result() == []
+
+
+@pytest.mark.parametrize("sql", ["DROP TRIGGER never ON new", "DROP FUNCTION new(INTEGER)"])
+async def test_an_error_does_not_rest_on_an_outdated_catalog(nursery, autojump_clock, sql):
+    function = "CREATE FUNCTION new(INTEGER) RETURNS INTEGER LANGUAGE sql AS 'SELECT 1'"
+    async with users(nursery) as (cluster, (a, b, c)):
+        cluster.network.partition([b.node], [a.node, c.node])
+        await a("CREATE TABLE new ()", function)
+        waiting = await b.waits(sql)
+        cluster.network.heal()
+        assert await waiting.result(5) == ("42704" if "TRIGGER" in sql else [])
 
 
 async def test_savepoints_errors_and_timeouts_release_locks(nursery, autojump_clock):

@@ -61,7 +61,7 @@ from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.sql.functions.lock_questions import LockQuestion
 from mynode.storage.raft_log import RaftLog
 from mynode.transactions.effects import Lock
-from mynode.transactions.lock_messages import Busy, LockAnswers, LockRequests, Release, TurnedAway
+from mynode.transactions.lock_messages import Announce, Busy, LockAnswers, LockRequests, Release, TurnedAway
 
 if TYPE_CHECKING:
     from mynode.actors.plumbing.open_session import Interruption, OpenSession
@@ -326,7 +326,7 @@ class LockAsk(Frozen):
 class Unlock(Frozen):
     """A session's `HeldLocks.releases`."""
 
-    releases: list[tuple[Release, bool]]
+    releases: list[tuple[Release | Announce, bool]]
 
 
 class LookAtLocks(Frozen):

@@ -124,7 +124,15 @@ class Autocommit:
             return (yield from alter_retention(runner.session_id, write, control))
         data, deadlocks = runner.data, 0
         numbers, level = data.last_numbers, Level.SERIALIZABLE
-        for attempt in count(1):
+        is_weaker = runner.level_of(data.isolation) is not Level.SERIALIZABLE
+        only_locks = isinstance(query := write.parsed.ast, ast.Query) and bool(query.locking)
+        for attempt in count(2 if is_weaker and only_locks else 1):  # Such a query needs a fresh view and locks anyway.
+            if attempt > 1:
+                if is_weaker:
+                    level = Level.READ_COMMITTED  # One statement has one view anyway.
+                elif attempt > 2:
+                    yield from data.locks.acquire(fences(write.touched))
+                view = yield from open_view(OpenFreshView())
             data.last_numbers = numbers
             try:
                 outcome = yield from self._attempt(write, view, level, is_first=attempt == 1)
@@ -137,11 +145,6 @@ class Autocommit:
                 raise SessionForgottenError("the session was idle for so long that the cluster has forgotten it")
             if outcome is not None:
                 return outcome
-            if runner.level_of(data.isolation) is not Level.SERIALIZABLE:
-                level = Level.READ_COMMITTED  # One statement has one view anyway.
-            elif attempt > 1:
-                yield from data.locks.acquire(fences(write.touched))
-            view = yield from open_view(OpenFreshView())
         unreachable("the loop ends with an outcome")
 
     def _attempt(

@@ -88,7 +88,7 @@ class ExplicitTransactions:
         except DeadlockError as error:
             if isinstance(parsed.ast, ast.Query | ast.LockTable):
                 raise
-            raise _of_write(error, coordinator.level) from None
+            raise _of_write(error, coordinator) from None
 
     def control(self, request: StatementRequest, control: ast.TransactionControl) -> Steps[None]:
         """Run BEGIN, COMMIT, ROLLBACK or a savepoint statement. For warnings that can be errors, see `_in_vain`."""
@@ -214,7 +214,7 @@ class ExplicitTransactions:
         try:
             outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)
         except DeadlockError as error:
-            raise _of_write(error, coordinator.level) from None
+            raise _of_write(error, coordinator) from None
         if not isinstance(outcome, Committed | Refused):
             raise lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
         if is_forgotten(outcome) and not (request.is_retry or submission.is_unsure):
@@ -264,10 +264,11 @@ def lost_conflict(level: Level, *, is_too_old: bool = False) -> SerializationFai
     return serialization_failure(level)
 
 
-def _of_write(deadlock: DeadlockError, level: Level) -> SerializationFailureError:
-    if level is not Level.SERIALIZABLE:
+def _of_write(deadlock: DeadlockError, coordinator: Coordinator) -> SerializationFailureError:
+    if not coordinator.is_lenient:
         return deadlock
-    return SerializationFailureError(deadlock.message, detail=deadlock.detail, hint=serialization_failure(level).hint)
+    hint = serialization_failure(coordinator.level).hint
+    return SerializationFailureError(deadlock.message, detail=deadlock.detail, hint=hint)
 
 
 def _warning(error: SqlError) -> Notice:

@@ -116,7 +116,9 @@ class Runner:
             view = yield from open_view(OpenFreshView())
             transaction = self.transaction(view, record_reads=not block.is_read_only)
             coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
-            coordinator.skips_locks = not self.data.state.settings.has_levels  # as in the release without locks
+            settings = self.data.state.settings
+            coordinator.skips_locks = not settings.has_levels  # as in the release without locks
+            coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.isolation)
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
             view = yield from open_view(OpenFreshView())
             if not coordinator.move_to(view) and coordinator.transaction.record_reads:
@@ -127,7 +129,7 @@ class Runner:
         coordinator.may_move = not (block.has_snapshot and self.data.cursors)
         if self.data.advisory.is_granted:
             view = yield from self.data.advisory.view_of_grant()
-            if coordinator.level is Level.SERIALIZABLE and coordinator.move_to(view):
+            if coordinator.level is Level.SERIALIZABLE and not coordinator.keeps_view and coordinator.move_to(view):
                 block.see(view)
         block.has_snapshot |= takes_snapshot
         return coordinator
@@ -369,6 +371,8 @@ class Runner:
         if request.known_columns and request.known_columns != prepared.columns:
             read_catalog(transaction)  # The view may be older than the description.
             check_columns(request.known_columns, prepared.columns)
+        if self.data.block is not None:
+            self.data.block.note_run(prepared)
         return prepared
 
     def _started(

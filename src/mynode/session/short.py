@@ -82,6 +82,8 @@ class Shortcut:
             run = prepared.run_again(context)
         else:
             prepared = self._prepare(request, may_write=may_write)
+            if data.block is not None:
+                data.block.note_run(prepared)
             run = prepared.run(context)
             if len(self._plans) == _PLANS_KEPT:
                 self._plans.clear()

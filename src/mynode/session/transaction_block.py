@@ -19,7 +19,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.session.api import TransactionStatus
 from mynode.session.settings import LEVELS, Settings
-from mynode.sql.engine import Deferral, ParsedStatement
+from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator
 
@@ -109,6 +109,11 @@ class TransactionBlock:
         self.coordinator = coordinator
         self.holds_view = True
         return coordinator
+
+    def note_run(self, prepared: PreparedStatement) -> None:
+        """The statement runs next. A query keeps its tables from being dropped until the transaction ends."""
+        if prepared.is_read_only and self.coordinator is not None:
+            self.coordinator.has_queried(prepared.table_ids)
 
     def let_go_of_view(self) -> None:
         """Release the view, if there is one."""

@@ -6,17 +6,19 @@
         yes   done
         no    undo it, keep the locks, move to that view, and run it again
 
-| level           | view                              | may move to a newer one     | validated at COMMIT |
-|-----------------|-----------------------------------|-----------------------------|---------------------|
-| READ COMMITTED  | a fresh one for each statement    | always                      | guards              |
-| REPEATABLE READ | one                               | never                       | guards              |
-| SERIALIZABLE    | one                               | if no earlier read changed  | every read          |
+| level                  | view                           | may move to a newer one    | validated at COMMIT |
+|------------------------|--------------------------------|----------------------------|---------------------|
+| READ COMMITTED         | a fresh one for each statement | always                     | guards              |
+| REPEATABLE READ        | one                            | never                      | guards              |
+| SERIALIZABLE, raised   | one                            | never                      | every read          |
+| SERIALIZABLE, lenient  | one                            | if no earlier read changed | every read          |
 
-At every level, changes of the schema have a guard of their own (`schema_locks`).
+At every level, changes of the schema have a guard of their own (`schema_locks`). A statement that must move but may
+not fails with 40001.
 
-A statement that must move but may not fails with 40001. Only a plain write at SERIALIZABLE keeps its result instead,
-without its locks, and validation fails the COMMIT: programs may expect that error nowhere else. Waiting cannot save
-such a write if its transaction has read the row before. So it then asks for no locks, unless the transaction has some.
+SERIALIZABLE is *raised* if the session's default is weaker. The program then knows PostgreSQL's levels, and gets their
+behaviour. As the default it is *lenient*, because programs may expect 40001 from COMMIT alone: a *plain* write, which
+asks for no lock by name, goes without locks if they cannot help it, and validation decides at COMMIT.
 
 PostgreSQL locks each row when it reaches it, and evaluates only that row again if it has changed. Running the whole
 statement again keeps the executor free of waits, needs one message for all locks, and gives every statement one
@@ -25,7 +27,7 @@ consistent view.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import chain
@@ -57,7 +59,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
 from mynode.relation.catalog import Catalog
-from mynode.relation.keys import CATALOG_END
+from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenView, Steps, offer, open_view, propose_command
 from mynode.transactions.gate import fences
@@ -73,6 +75,9 @@ _THOROUGH_RUNS: Final = 2
 """So many runs of a statement are repeated even if only its searches have changed; a busy table always changes."""
 _RUNS_WITH_ROW_LOCKS: Final = 8
 """After so many runs whose rows had changed, a statement locks its tables."""
+_DEPENDENCIES: Final = "read/write dependencies among transactions"
+_OF_VALUES: Final = "22", "23"
+"""The classes of the errors that are about values and rows. Any other error may be due to any part of the catalog."""
 _MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
 """Writes of this size fit into one entry, whatever the transaction has read and returns."""
 
@@ -120,6 +125,7 @@ class Coordinator:
         committed_catalog: returns the catalog in a transaction's view, without the transaction's own changes.
 
     Attributes:
+        keeps_view: whether a statement fails rather than run again on a newer view; see the table above.
         may_move: false while open cursors read the view of a SERIALIZABLE transaction.
         skips_locks: whether small plain writes leave their locks to the gate. Only at SERIALIZABLE.
 
@@ -132,6 +138,7 @@ class Coordinator:
         "_final",
         "_guards",
         "_schema",
+        "keeps_view",
         "level",
         "locks",
         "may_move",
@@ -151,7 +158,7 @@ class Coordinator:
         self.level = level
         self.locks = locks
         self._advisory = advisory
-        self.may_move, self.skips_locks = True, False
+        self.keeps_view, self.may_move, self.skips_locks = level is Level.REPEATABLE_READ, True, False
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
         self._schema: SchemaGuard | None = None
@@ -212,15 +219,17 @@ class Coordinator:
     def _run_until_valid(self, work: Callable[[Transaction], T], savepoint: int, mark: int) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
-        restarts, reads_exactly, is_optimistic = 0, False, transaction.notes.is_optimistic
+        restarts, reads_exactly, is_first_write = 0, False, not transaction.writes
         while True:
             statement = transaction.for_statement(busy)
-            statement.notes.reads_exactly, statement.notes.is_optimistic = reads_exactly, is_optimistic
+            statement.notes.reads_exactly, statement.notes.is_optimistic = (
+                reads_exactly,
+                transaction.notes.is_optimistic,
+            )
             answer = _answer(work, statement)
             written = transaction.writes.written_since(savepoint)
-            is_small = len(written) <= OPTIMISTIC_WRITES and not isinstance(answer, SqlError)
-            is_read = not (locks.held or transaction.reads.keys.keys().isdisjoint(written))
-            if (self.skips_locks or is_read) and is_small and self._is_plain(statement, written):
+            is_plain = self._is_plain(statement, written)
+            if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(written):
                 return self._without_locks(statement, answer, mark)
             if statement.notes.skips and not reads_exactly and self.level is Level.SERIALIZABLE:
                 reads_exactly = True  # The rows that a scan reads ahead are those that other workers take next.
@@ -228,36 +237,60 @@ class Coordinator:
                 continue
             catalog = self._committed_catalog(statement)
             needs = needs_of(statement, written, catalog, locks.held, escalates=restarts >= _RUNS_WITH_ROW_LOCKS)
-            if needs.changes_schema and is_optimistic:  # This needs no fence, and proves that the view was current.
-                statement.reads.add_range(CATALOG, CATALOG_END)
-            elif needs.changes_schema and self._schema is None:
-                self._schema = SchemaGuard(statement.view)
-            granted = yield from locks.acquire(needs.locks)
-            if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
-                granted = yield from self._advisory.view_of_grant()
-            if not isinstance(granted, Busy) and self._is_valid(statement, needs, granted, restarts):
+            granted = yield from self._acquire(statement, needs)
+            if isinstance(granted, Busy):
+                transaction.writes.rollback_to(savepoint)
+                busy.update(granted.keys)
+                continue
+            if granted is None or self._is_valid(statement, needs, granted, restarts):
                 break
-            is_plain = self._is_plain(statement, written)
-            if is_plain and isinstance(granted, ReadView) and not self._may_restart(granted):
+            if is_plain and not self.move_to(granted):
                 return self._without_locks(statement, answer, mark)
             transaction.writes.rollback_to(savepoint)
-            if isinstance(granted, Busy):
-                busy.update(granted.keys)
-            elif granted is not None and not (is_plain or self._may_restart(granted)):
+            if not self._may_restart(needs, granted):
                 raise self._why_not(work, granted)
-            elif (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
+            if (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
                 locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
         self._keep(statement, needs, granted, has_failed=isinstance(answer, SqlError))
         if isinstance(answer, SqlError):
             raise answer
+        if self.keeps_view and is_first_write and written and granted is not None and not self._reads_hold(granted):
+            raise serialization_failure(self.level, _DEPENDENCIES)  # Until now it had only read, and could commit.
         if restarts:
             locks.release_surplus(mark, needs.locks)
         return answer[0]
 
+    def has_queried(self, table_ids: Iterable[int]) -> None:
+        """A query reads these tables. Whoever wants ACCESS EXCLUSIVE on them must wait for this transaction."""
+        if not self.is_lenient:
+            self.locks.announce(map(row_prefix, table_ids))
+
+    @property
+    def is_lenient(self) -> bool:
+        """Whether this is SERIALIZABLE as the session's default."""
+        return self.level is Level.SERIALIZABLE and not self.keeps_view
+
     def _is_plain(self, statement: Transaction, written: Sequence[bytes]) -> bool:
-        """Whether all reads of the statement are validated, and the gate can derive all its locks."""
-        is_explicit = statement.notes.is_explicit or any(key[:1] == CATALOG for key in written)
-        return self.level is Level.SERIALIZABLE and not is_explicit
+        """Whether the statement can do without locks: its reads are validated, and the gate can derive its locks."""
+        return self.is_lenient and not (statement.notes.is_explicit or any(key[:1] == CATALOG for key in written))
+
+    def _gains_from_locks(self, written: Sequence[bytes]) -> bool:
+        """Whether a plain statement asks for locks. They cannot save a write of a row that was read before."""
+        if len(written) > OPTIMISTIC_WRITES:
+            return True
+        is_unread = self.transaction.reads.keys.keys().isdisjoint(written)
+        return not self.skips_locks and (is_unread or bool(self.locks.held))
+
+    def _acquire(self, statement: Transaction, needs: Needs) -> Steps[ReadView | Busy | None]:
+        """Get the statement's locks. The view has all that their earlier holders committed; None if none was new."""
+        if needs.changes_schema and statement.notes.is_optimistic:  # This needs no fence, and proves the view current.
+            statement.reads.add_range(CATALOG, CATALOG_END)
+        elif needs.changes_schema and self._schema is None:
+            self._schema = SchemaGuard(statement.view)
+        granted = yield from self.locks.acquire(needs.locks)
+        if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
+            return (yield from self._advisory.view_of_grant())
+        return granted
 
     def _without_locks(self, statement: Transaction, answer: tuple[T] | SqlError, mark: int) -> T:
         """Leave the statement to the gate and to validation."""
@@ -267,27 +300,33 @@ class Coordinator:
             raise answer
         return answer[0]
 
-    def _is_valid(self, statement: Transaction, needs: Needs, newest: ReadView | None, restarts: int) -> bool:
+    def _is_valid(self, statement: Transaction, needs: Needs, newest: ReadView, restarts: int) -> bool:
         """Whether the statement's result stands, now that it has its locks."""
-        if newest is None or newest.version == statement.version:
+        if newest.version == statement.version:
             return True
         if not needs.guard.holds(newest) or not needs.definitions.holds(newest):
             return False
         if needs.changes_schema and (self._schema or SchemaGuard(statement.view)).at(newest, statement.writes) is None:
             return False
-        if restarts >= _THOROUGH_RUNS or self.level is Level.REPEATABLE_READ:
+        if restarts >= _THOROUGH_RUNS or self.keeps_view:
             return True
         if self.level is Level.READ_COMMITTED:  # A function may have searched for something after it locked a row.
             return statement.notes.statements <= 1
-        return self._all_reads(statement).holds(newest) or not self._may_restart(newest)
+        return self._all_reads(statement).holds(newest) or not self._may_restart(needs, newest)
 
     def _schema_at(self, schema: SchemaGuard, view: ReadView) -> SchemaGuard:
         if (newer := schema.at(view, self.transaction.writes)) is None:
             raise serialization_failure(self.level, "a concurrent change of the schema")
         return newer
 
-    def _may_restart(self, newest: ReadView) -> bool:
-        return self.level is not Level.REPEATABLE_READ and self.move_to(newest)
+    def _may_restart(self, needs: Needs, newest: ReadView) -> bool:
+        """Move to the newer view, if the level allows it. A change of the schema needs the newest catalog."""
+        may_move = not self.keeps_view or (needs.changes_schema and self.level is Level.SERIALIZABLE)
+        return may_move and self.move_to(newest)
+
+    def _reads_hold(self, newest: ReadView) -> bool:
+        """Whether what SERIALIZABLE has read so far is unchanged. True at the other levels."""
+        return self.level is not Level.SERIALIZABLE or self._all_reads(self.transaction).holds(newest)
 
     def _all_reads(self, transaction: Transaction) -> Guard:
         reads = transaction.reads
@@ -303,12 +342,12 @@ class Coordinator:
                 self._guards.append(needs.guard)
         elif self.transaction.record_reads:
             self.transaction.reads.add_all(self._all_reads(statement).reads)
-            if newest is not None and statement.notes.is_explicit:
+            if newest is not None and statement.notes.is_explicit and not self.keeps_view:
                 self.move_to(newest)  # Later statements should see what the last holder of the locks has written.
 
     def _why_not(self, work: Callable[[Transaction], T], newest: ReadView) -> SqlError:
         """The error of a statement whose rows have changed: a violated constraint if the change explains it."""
-        if self.level is Level.REPEATABLE_READ:
+        if self.keeps_view and self._reads_hold(newest):
             trial = self.transaction.for_statement(frozenset())
             trial.see(newest)
             if isinstance(answer := _answer(work, trial), UniqueViolationError | ForeignKeyViolationError):
@@ -352,7 +391,7 @@ class Coordinator:
                 final.reads.add_range(CATALOG, CATALOG_END)
             if not guards:
                 if not Guard(self.transaction.version, self.transaction.reads).holds(view):
-                    raise serialization_failure(self.level, "read/write dependencies among transactions")
+                    raise serialization_failure(self.level, _DEPENDENCIES)
                 final.reads.add_all(self.transaction.reads)
             for guard in guards:
                 if not guard.holds(view):
@@ -387,6 +426,8 @@ def _answer(work: Callable[[Transaction], T], statement: Transaction) -> tuple[T
     except ProgramLimitExceededError:
         raise
     except SqlError as error:
+        if not error.sqlstate.startswith(_OF_VALUES):
+            statement.reads.add_range(CATALOG, CATALOG_END)
         return error
 
 

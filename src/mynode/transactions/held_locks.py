@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from itertools import islice
 from typing import Final
 
@@ -11,11 +11,11 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import ADVISORY
-from mynode.mvcc.locks import NOWAIT, SESSION_MODES, Locks, Modes, covers
+from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, SESSION_MODES, Locks, Modes, covers
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock, Steps
 from mynode.transactions.gate import FENCE
-from mynode.transactions.lock_messages import Busy, Holder, Release
+from mynode.transactions.lock_messages import Announce, Busy, Holder, Release
 
 _KEPT: Final = FENCE, ADVISORY
 
@@ -24,12 +24,12 @@ class HeldLocks:
     """Acquiring is an effect. Releasing never waits: the session's actor sends `releases` before anything else.
 
     A lock counts as held from the moment it is requested. So releasing it also withdraws the request, whatever the
-    leader has done with it meanwhile.
+    leader has done with it meanwhile. ACCESS SHARE alone may only have been announced, so `acquire` asks for it again.
 
     Attributes:
         session, sequence: the current statement; see `Holder`.
         timeout_ms: its `lock_timeout`.
-        releases: each with whether others may be waiting for it.
+        releases: and announcements, each with whether it is urgent.
 
     Invariant: undoing `_undo` from the end leaves `held` empty.
     """
@@ -42,7 +42,7 @@ class HeldLocks:
         self.sequence = 0
         self.timeout_ms = 0
         self.held: Locks = {}
-        self.releases: list[tuple[Release, bool]] = []
+        self.releases: list[tuple[Release | Announce, bool]] = []
         self._undo: list[tuple[bytes, Modes]] = []
         """Keys, each with the modes that it had before."""
         self._fences: list[bytes] = []
@@ -66,7 +66,7 @@ class HeldLocks:
         missing: Locks = {}
         for key, modes in wanted.items():
             pause_if_due()
-            if again or key not in held or not covers(held[key], modes):
+            if again or held.get(key, ACCESS_SHARE) == ACCESS_SHARE or not covers(held[key], modes):
                 missing[key] = modes
         if not missing:
             return None
@@ -77,6 +77,14 @@ class HeldLocks:
                 return answer
             self._reduce(dict.fromkeys(self._fences, 0))
         return (yield from self._request(holder, missing))
+
+    def announce(self, tables: Iterable[bytes]) -> None:
+        """Take ACCESS SHARE on these tables, without waiting for an answer; see `Announce`."""
+        held = self.held
+        if new := {table: ACCESS_SHARE for table in tables if table not in held}:
+            held.update(new)
+            self._undo += [(table, 0) for table in new]
+            self.releases.append((Announce(self.holder(), new), True))
 
     def _request(self, holder: Holder, locks: Locks) -> Steps[ReadView | Busy]:
         mark, answer = self.mark(), None

@@ -14,6 +14,7 @@ from mynode.mvcc.keyspace import ADVISORY, TABLE_BYTES
 from mynode.mvcc.locks import NOWAIT, SESSION_MODES, Locks
 from mynode.transactions.lock_messages import (
     Acquire,
+    Announce,
     Busy,
     Deadlocked,
     Granted,
@@ -74,12 +75,23 @@ class LockClient:
 
     def acquire(self, request: Acquire) -> None:
         """Ask for locks."""
-        session = self._sessions.get(request.holder.pid)
+        session = self._send_for(request)
+        session.request, self._pending[request.number] = request, session
+
+    def announce(self, announcement: Announce) -> None:
+        """Tell the leader of locks that need no grant."""
+        held = self._send_for(announcement).held
+        for key, modes in announcement.locks.items():
+            held[key] = held.get(key, 0) | modes
+
+    def _send_for(self, operation: Acquire | Announce) -> _Session:
+        holder = operation.holder
+        session = self._sessions.get(holder.pid)
         if session is None:
-            session = self._sessions[request.holder.pid] = _Session(request.holder)
-        session.holder, session.request, self._pending[request.number] = request.holder, request, session
-        self._operations.append(request)
-        self.is_due = True
+            session = self._sessions[holder.pid] = _Session(holder)
+        session.holder, self.is_due = holder, True
+        self._operations.append(operation)
+        return session
 
     def done(self, number: int) -> None:
         """The session has its answer."""

@@ -24,6 +24,7 @@ from mynode.raft.effects import Offered
 from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
 from mynode.transactions.lock_messages import (
     Acquire,
+    Announce,
     Granted,
     Hold,
     Holder,
@@ -179,6 +180,8 @@ class LockManager:
                         self._forget(client, owner)
             case Hold(holder, locks):
                 self.table.hold(self._owner(node, client, holder), locks)
+            case Announce(holder, locks):
+                self.table.take_if_free(self._owner(node, client, holder), locks)
             case _:
                 assert_never(operation)
 

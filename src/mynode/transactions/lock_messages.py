@@ -58,7 +58,14 @@ class Hold(Frozen, tag=3):
     locks: Locks
 
 
-Operation: TypeAlias = Acquire | Release | Hold
+class Announce(Frozen, tag=4):
+    """A query reads these tables. It does not wait, so it gets only the locks that are free, and no answer."""
+
+    holder: Holder
+    locks: Locks
+
+
+Operation: TypeAlias = Acquire | Release | Hold | Announce
 
 
 class LockRequests(Frozen, tag=80):

@@ -1,9 +1,11 @@
 """The lock table: who holds which keys in which modes, who waits, and whether waiting is a deadlock.
 
-Each key has a queue, first come first served. There are three exceptions, all as in PostgreSQL:
+Each key has a queue, first come first served. There are four exceptions, all as in PostgreSQL:
 
-- A holder that wants a stronger mode goes to the front, since the others wait for it anyway.
+- A holder that wants a stronger mode goes to the front, since the others wait for it anyway. A holder of only
+  ACCESS SHARE goes before the first who waits for it.
 - FOR KEY SHARE waits only for holders, so that a check of a foreign key does not wait for a queue.
+- FOR SHARE on a row overtakes waiting writers. Unlike in PostgreSQL, only `_OVERTAKERS` pass one, so it cannot starve.
 - If a cycle of waits exists only because of the order of a queue, that order changes.
 
 A deadlock is found when the wait that closes its cycle begins, and that request fails. PostgreSQL looks only after
@@ -20,28 +22,41 @@ from typing import Final
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
 from mynode.base.limits import BUSY_KEYS_TOLD
-from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.mvcc.locks import CONFLICTS, FOR_KEY_SHARE, NOWAIT, SESSION_MODES, Locks, Modes, covers
+from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
+from mynode.mvcc.locks import (
+    ACCESS_SHARE,
+    CONFLICTS,
+    FOR_KEY_SHARE,
+    FOR_SHARE,
+    NOWAIT,
+    SESSION_MODES,
+    Locks,
+    Modes,
+    covers,
+)
 from mynode.transactions.lock_messages import Acquire, Busy, Deadlocked, Holder, Queued
 
 _REORDERINGS: Final = 32
 """How often queues are reordered for one request before it counts as a deadlock."""
+_OVERTAKERS: Final = 16
 
 
 class Owner:
     """A session that holds locks or waits for one.
 
     Attributes:
+        overtaken: how many requests FOR SHARE have passed it in its current wait.
         request: its unanswered request.
         steps: the locks of that request that it does not hold yet. It waits for the first.
     """
 
-    __slots__ = ("held", "holder", "node", "request", "steps")
+    __slots__ = ("held", "holder", "node", "overtaken", "request", "steps")
 
     def __init__(self, node: NodeId, holder: Holder) -> None:
         self.node = node
         self.holder = holder
         self.held: Locks = {}
+        self.overtaken = 0
         self.request: Acquire | None = None
         self.steps: deque[tuple[bytes, Modes]] = deque()
 
@@ -82,6 +97,12 @@ class LockTable:
         """
         for key, modes in locks.items():
             self._take(owner, key, modes)
+
+    def take_if_free(self, owner: Owner, locks: Locks) -> None:
+        """Take those locks for which the owner would not have to wait."""
+        for key, modes in locks.items():
+            if not self._is_taken(owner, key, modes):
+                self._take(owner, key, modes)
 
     def release(self, owner: Owner, kept: Locks | None = None) -> None:
         """End the owner's wait, and reduce its locks as `Release` says. Call `wake` afterwards."""
@@ -147,6 +168,8 @@ class LockTable:
         while steps:
             key, modes = steps[0]
             if (key in holders or key in queues) and self._is_taken(owner, key, modes):
+                if self._overtakes(owner, key, modes):
+                    continue
                 if modes & NOWAIT:
                     self.answers.append((owner, Busy(request.number, self._busy_keys(owner, key, modes))))
                     owner.request = None
@@ -158,9 +181,27 @@ class LockTable:
         self.granted.append((owner, request))
 
     def _is_taken(self, owner: Owner, key: bytes, modes: Modes) -> bool:
-        if key in owner.held:
-            return not covers(owner.held[key], modes) and self._must_wait(owner, key, modes, ())
-        return self._must_wait(owner, key, modes, self._queues.get(key, ()))
+        if covers(owner.held.get(key, 0), modes):
+            return False
+        return self._must_wait(owner, key, modes, self._queues.get(key, [])[: self._place(owner, key)])
+
+    def _place(self, owner: Owner, key: bytes) -> int:
+        """Where the owner would enter the key's queue."""
+        queue, held = self._queues.get(key, ()), owner.held.get(key, 0)
+        if held != ACCESS_SHARE:
+            return 0 if held else len(queue)
+        return next((place for place, other in enumerate(queue) if other.steps[0][1] & CONFLICTS[held]), len(queue))
+
+    def _overtakes(self, owner: Owner, key: bytes, modes: Modes) -> bool:
+        """Take the owner's next lock ahead of the queue, if that is FOR SHARE on a row and no holder is in its way."""
+        if modes & ~NOWAIT != FOR_SHARE or key[:1] != ROWS or self._must_wait(owner, key, modes, ()):
+            return False
+        first = self._queues[key][0]
+        if first.overtaken == _OVERTAKERS:
+            return False
+        first.overtaken += 1
+        self._take(owner, *owner.steps.popleft())
+        return True
 
     def _must_wait(self, owner: Owner, key: bytes, modes: Modes, ahead: Collection[Owner]) -> bool:
         return next(self._conflicting(owner, key, modes, ahead), None) is not None
@@ -199,8 +240,8 @@ class LockTable:
     # --- waiting ------------------------------------------------------------------------------------------------------
 
     def _enqueue(self, owner: Owner, key: bytes, request: Acquire) -> None:
-        queue = self._queues.setdefault(key, [])
-        queue.insert(0 if key in owner.held else len(queue), owner)
+        self._queues.setdefault(key, []).insert(self._place(owner, key), owner)
+        owner.overtaken = 0
         cycle = self._deadlock(owner)
         if cycle:
             self._withdraw(owner)

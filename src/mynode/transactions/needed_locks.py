@@ -9,7 +9,8 @@
 | FOR UPDATE and the like             | as it says               | ROW SHARE         |
 | added an index                      | see `schema_locks`       | SHARE             |
 | added a foreign key or a trigger    | likewise                 | SHARE ROW EXCL.   |
-| changed a table in another way      | likewise                 | ACCESS EXCLUSIVE  |
+| changed a table's name, columns, id | likewise                 | ACCESS EXCLUSIVE  |
+| changed a table in another way      | likewise                 | EXCLUSIVE         |
 | written a view of a table           | likewise                 | ACCESS SHARE      |
 
 A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
@@ -198,7 +199,7 @@ def _is_relation(key: bytes) -> bool:
 def _mode_of_change(old: Table, record: bytes | None) -> Modes:
     """What only adds an index, a foreign key or a trigger concerns nobody but the table's writers."""
     new = None if record is None else decode_relation(record)
-    if not isinstance(new, Table):
+    if not isinstance(new, Table) or _seen_by_queries(new) != _seen_by_queries(old):
         return ACCESS_EXCLUSIVE
     indexes = {index.id: index for index in new.indexes}
     only_adds = (
@@ -210,8 +211,12 @@ def _mode_of_change(old: Table, record: bytes | None) -> Modes:
     indexed = replace(old, indexes=new.indexes)
     linked = replace(indexed, foreign_keys=new.foreign_keys, referenced_by=new.referenced_by, triggers=new.triggers)
     if not only_adds or new != linked:
-        return ACCESS_EXCLUSIVE
+        return EXCLUSIVE
     return SHARE if new == indexed != old else SHARE_ROW_EXCLUSIVE
+
+
+def _seen_by_queries(table: Table) -> object:
+    return table.id, [(column.name, column.type) for column in table.columns]
 
 
 def keys_of_rows(rows: Iterable[bytes], statement: Transaction, committed: Catalog) -> set[bytes]:

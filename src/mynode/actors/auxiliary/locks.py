@@ -49,6 +49,7 @@ from mynode.transactions.lock_manager import LockManager, Revocation
 from mynode.transactions.lock_messages import (
     EPOCH_BITS,
     Acquire,
+    Announce,
     Busy,
     Deadlocked,
     Granted,
@@ -170,7 +171,10 @@ class LocksActor:
                     self._client.acquire(Acquire(lock.holder, self._number, lock.locks))
             case Unlock(releases):
                 for release, is_urgent in releases:
-                    self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
+                    if isinstance(release, Announce):
+                        self._client.announce(release)
+                    else:
+                        self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
             case LookAtLocks(question, answer):
                 answer(report(manager, question) if manager is not None and manager.is_open else NotHere())
             case LocksFromPeer(sender, received):

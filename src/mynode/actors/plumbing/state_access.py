@@ -34,7 +34,7 @@ from mynode.machine.commands import Command, PartCommand, encode_command
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock
-from mynode.transactions.lock_messages import Busy, Release, TurnedAway
+from mynode.transactions.lock_messages import Announce, Busy, Release, TurnedAway
 
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
 """A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
@@ -120,7 +120,7 @@ class StateAccess:
         if not self._locks.post(LockAsk(lock, reply)):
             reply.answer(_busy())
 
-    def unlock(self, releases: list[tuple[Release, bool]]) -> None:
+    def unlock(self, releases: list[tuple[Release | Announce, bool]]) -> None:
         """Send the `HeldLocks.releases` of a session."""
         self._locks.post(Unlock(releases))
 
