@@ -131,7 +131,7 @@ class AddressNotYetFreeError(AddressInUseError):
 
 
 class DiskError(MyNodeError):
-    """The disk failed, for example by an I/O error or a failed fsync. The node stops."""
+    """The disk failed, for example by an I/O error or a failed fsync. Unless the file is temporary, the node stops."""
 
     sqlstate = "58030"
     deterministic = False
@@ -354,4 +354,11 @@ class QueryMemoryError(MyNodeError):
     """A statement needs more memory than `limits.MAX_QUERY_BYTES`, or the node has none left."""
 
     sqlstate = "53200"
+    deterministic = False
+
+
+class TemporaryFileLimitError(MyNodeError):
+    """A statement needs a larger temporary file than the setting `temp_file_limit` allows."""
+
+    sqlstate = "53400"
     deterministic = False

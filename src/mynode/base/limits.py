@@ -80,7 +80,13 @@ ROWS_PER_BATCH: Final = 256
 BYTES_PER_BATCH: Final = 256 * KIB
 """Results are sent in batches of at most this many rows or about this many bytes, whichever comes first."""
 MAX_QUERY_BYTES: Final = 256 * MIB
-"""The approximate memory for sorts, groups, hash tables and sub-queries of one statement."""
+"""The approximate memory of one statement for what cannot spill to a temporary file, such as a single aggregate."""
+WORK_BYTES: Final = 64 * MIB
+"""The setting `work_mem`: the approximate memory of one sort, hash table or list of rows, before it spills."""
+MAX_WORK_BYTES: Final = MAX_QUERY_BYTES * 3 // 4
+"""All of them together in one statement; at most a fifth of the node's `max_memory`."""
+TEMPORARY_FILE_BYTES: Final = 32 * 1024 * MIB
+"""The setting `temp_file_limit`: the temporary file of one statement."""
 KEPT_DIGESTS: Final = 1_000
 KEPT_DIGESTS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate

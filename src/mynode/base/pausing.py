@@ -206,10 +206,15 @@ def empty(held: list[T] | set[T] | dict[T, Value]) -> None:
             take = held.pop if isinstance(held, set) else held.popitem
             for _ in range(_FREED_AT_ONCE):
                 take()
-        worker = getcurrent()
-        if isinstance(worker, _Worker):
-            worker.pause_to_clean_up()
+        pause_to_clean_up()
     held.clear()
+
+
+def pause_to_clean_up() -> None:
+    """Like `pause_if_due`, but raises nothing; see `empty`."""
+    worker = getcurrent()
+    if isinstance(worker, _Worker):
+        worker.pause_to_clean_up()
 
 
 class _Worker(greenlet):

@@ -81,6 +81,7 @@ from mynode.actors.sql_session import Services
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.address import Address
 from mynode.base.cluster_clock import ClusterClock
+from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import (
     ConfigError,
     MyNodeError,
@@ -95,6 +96,7 @@ from mynode.base.ids import Incarnation, NodeId, SessionId
 from mynode.base.limits import (
     CHECKPOINT_ENTRIES,
     LOG_TAIL_BYTES,
+    MAX_WORK_BYTES,
     PEER_INBOX_MESSAGES,
 )
 from mynode.base.versions import FORMAT, LOCKS_FORMAT
@@ -115,6 +117,7 @@ from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.session.data import SessionRegistry
 from mynode.session.session import Session
 from mynode.sql.engine import SqlEngine
+from mynode.sql.execution.allowance import Allowance
 from mynode.storage.data_directory import ever_uses_leases
 from mynode.storage.pages.format import LogPoint
 from mynode.transactions.lock_messages import LockAnswers, LockRequests, TurnedAway
@@ -190,7 +193,8 @@ class Node:
             post=self._links.post,
             membership=lambda: self.raft.membership,
         )
-        self.registry = SessionRegistry(self.measures, identity.node_id)
+        allowance = Allowance(TemporaryFiles(files.disk), min(MAX_WORK_BYTES, max_memory_bytes // 5))
+        self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
         self._state_machine = StateMachineActor(

@@ -66,6 +66,7 @@ from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
+from mynode.sql.execution.allowance import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.execution.context import Memory, in_batches
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
@@ -82,11 +83,15 @@ class SessionRegistry:
     """The data of all sessions of a node. They share the memory for prepared statements.
 
     Attributes:
+        allowance: for the statements of sessions that have not set their own limits.
         left_temporary: called when a session no longer uses its temporary tables.
         traced: called with the trace and the text of each traced statement that has ended.
     """
 
-    def __init__(self, measures: Measures | None = None, node_id: NodeId = 1) -> None:
+    def __init__(
+        self, measures: Measures | None = None, node_id: NodeId = 1, allowance: Allowance = WITHOUT_FILES
+    ) -> None:
+        self.allowance = allowance
         self.node_id = node_id
         self.left_temporary: Callable[[], None] = lambda: None
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
@@ -201,6 +206,8 @@ class SessionData:
         use_interval_style(self.interval_style)
         use_styles(self.state.settings.styles)
         use_search_path(self.search_path)
+        usual, limits = self._others.allowance, self.state.settings.work_limits
+        use_allowance(usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits))
 
     def variables(self) -> Context:
         """A context with these variables, for use in any task. The session must not have temporary tables."""

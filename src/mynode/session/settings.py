@@ -18,12 +18,15 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import (
+    KIB,
     MAX_CHANNELS,
     MAX_CONNECTIONS,
     MAX_IDENTIFIER_BYTES,
     MAX_SESSION_SETTINGS,
     MAX_SETTING_BYTES,
     RETENTION_ENTRIES,
+    TEMPORARY_FILE_BYTES,
+    WORK_BYTES,
 )
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
@@ -218,6 +221,15 @@ class Settings:
         """How the session's statements read dates, and write floats and binary data."""
         return Styles.of(self.changed)
 
+    @cached_property
+    def work_limits(self) -> tuple[int, int | None] | None:
+        """`work_mem` and `temp_file_limit` in bytes; None if neither is set."""
+        if "work_mem" not in self.changed and "temp_file_limit" not in self.changed:
+            return None
+        work_kib = _WORK_SIZE.number("work_mem", self.get("work_mem"))
+        file_kib = _FILE_SIZE.number("temp_file_limit", self.get("temp_file_limit"))
+        return work_kib * KIB, None if file_kib < 0 else file_kib * KIB
+
     def search_path(self, role: str) -> SearchPath:
         """The schemas in which the session's statements look up names, given the current role."""
         return read_path(self.changed.get(SEARCH_PATH, DEFAULT_PATH), role)
@@ -368,6 +380,8 @@ def shown(show: ast.Show, settings: Settings, others: Mapping[str, str]) -> tupl
 
 
 _MESSAGE_LEVELS: Final = ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "info", "notice", "warning", "error")
+_WORK_SIZE: Final = Integer("kB", 64)
+_FILE_SIZE: Final = Integer("kB", -1)
 _OF_APPLICATIONS: Final = Setting("", "Defined by the application.", any_text)
 
 _FACTS: Final = {
@@ -427,7 +441,6 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "seq_page_cost": ("1", read_real),
     "synchronize_seqscans": ("on", read_boolean),
     "temp_buffers": ("8MB", Integer("8kB", 100)),
-    "work_mem": ("4MB", Integer("kB", 64)),
     # MyNode promises more: every commit is durable, and a transaction that only reads never conflicts.
     "synchronous_commit": ("on", OneOf(("local", "remote_write", "remote_apply", "on", "off"))),
     "default_transaction_deferrable": ("off", read_boolean),
@@ -488,8 +501,14 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "statement_timeout": Setting(
         "0", "A statement that takes longer is cancelled; 0: no limit. Until it is set, the client decides.", DURATION
     ),
+    "temp_file_limit": Setting(
+        _FILE_SIZE("", str(TEMPORARY_FILE_BYTES // KIB)), "The temporary file of a statement; -1: no limit.", _FILE_SIZE
+    ),
     "timezone": Setting("UTC", "The time zone in which dates and times are read and shown.", read_time_zone),
     TRACING: Setting("off", "Trace statements, for SHOW TRACE.", read_boolean),
+    "work_mem": Setting(
+        _WORK_SIZE("", str(WORK_BYTES // KIB)), "The memory of a sort or hash table before it spills.", _WORK_SIZE
+    ),
     ISOLATION: Setting(SERIALIZABLE, "The isolation level of this transaction.", OneOf(LEVELS)),
     READ_ONLY: Setting("off", "Whether this transaction is READ ONLY.", read_boolean),
     **{name: Setting(value, "Cannot be changed.") for name, value in _FACTS.items()},

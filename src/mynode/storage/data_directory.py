@@ -6,6 +6,7 @@
 | `lock` | nothing; the process that uses the directory has locked this file (flock) |
 | `leases` | nothing; it exists if the node has ever run with `lease_reads` |
 | `raft-*.log` | the raft log, see `storage/raft_log/format.py` |
+| `temporary-*` | nothing; see `base/disk/temporary.py` |
 | `tree.pages` | the tree, see `storage/pages/format.py` |
 
 The identity keeps a node from starting on another node's log, and so from voting twice in one term. The incarnation is

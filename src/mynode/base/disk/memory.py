@@ -142,7 +142,7 @@ class MemoryFile:
 
     def _write_some(self, offset: int, data: memoryview) -> int:
         growth = max(0, offset + len(data) - len(self._content.cached))
-        room = self._disk.room_bytes()
+        room = self._disk.room_bytes(self._content)
         if growth > room:
             data = data[: len(data) - (growth - room)] if len(data) > growth - room else data[:0]
             if not data:
@@ -321,11 +321,11 @@ class MemoryDisk:
         del self._faults[operation]
         raise DiskError(f"cannot {operation.value} {name}: Input/output error")
 
-    def room_bytes(self) -> int:
-        """By how many bytes the files can still grow."""
+    def room_bytes(self, *also: _Content) -> int:
+        """By how many bytes the files can still grow. The files in `also` count even if they were deleted."""
         if self.capacity_bytes is None:
             return 1 << 62
-        return max(0, self.capacity_bytes - sum(len(content.cached) for content in self._names.values()))
+        return max(0, self.capacity_bytes - sum(len(content.cached) for content in {*self._names.values(), *also}))
 
     def shorten(self, length: int) -> int:
         """How many of `length` bytes one system call transfers; at least one."""

@@ -7,13 +7,15 @@ from contextlib import contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from mynode.base.disk.temporary import BlockFile
 from mynode.base.errors import InvariantViolation, QueryMemoryError
-from mynode.base.limits import MAX_QUERY_BYTES, MIB, ROWS_PER_BATCH
+from mynode.base.invariant import unreachable
+from mynode.base.limits import KIB, MAX_QUERY_BYTES, MIB, ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
 from mynode.base.sql_errors import FeatureNotSupportedError, StatementTooComplexError
 from mynode.mvcc.keyspace import CATALOG
@@ -24,6 +26,7 @@ from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, DATABASES, DATABAS
 from mynode.sql.binding.names import use_types
 from mynode.sql.catalog.facts import CatalogFacts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
+from mynode.sql.execution.allowance import allowance
 from mynode.sql.execution.deferral import Deferral
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.system import SessionSettings
@@ -36,10 +39,44 @@ if TYPE_CHECKING:
     from mynode.sql.routines.activation import Running
 
 
+_SMALLEST_SHARE: Final = 64
+"""An operator that holds less than this fraction of `work_mem` does not spill for the sake of others."""
+_BLOCKS_IN_MEMORY: Final = 256
+_BLOCK_BYTES: Final = (4 * KIB, 256 * KIB)
+
+
 class Memory(Struct):
-    """Counts the approximate memory of one execution's operators, up to `limits.MAX_QUERY_BYTES`."""
+    """Counts the approximate memory of one execution's operators, and has their temporary file."""
 
     held_bytes: int = 0
+    _file: BlockFile | None = None
+
+    def must_spill(self, own_bytes: int) -> bool:
+        """Whether an operator that holds this much must go on with the temporary file."""
+        allowed = allowance()
+        if own_bytes > allowed.work_bytes:
+            return allowed.files is not None
+        is_full = self.held_bytes > allowed.total_bytes
+        return is_full and own_bytes * _SMALLEST_SHARE > self.work_bytes and allowed.files is not None
+
+    @property
+    def work_bytes(self) -> int:
+        """How much an operator can hold."""
+        allowed = allowance()
+        return min(allowed.work_bytes, allowed.total_bytes)
+
+    @property
+    def block_bytes(self) -> int:
+        """The memory of the rows that are written to the file at once."""
+        least, most = _BLOCK_BYTES
+        return max(least, min(self.work_bytes // _BLOCKS_IN_MEMORY, most))
+
+    def file(self) -> BlockFile:
+        """The temporary file. Use it only after `must_spill` was true."""
+        if self._file is None:
+            allowed = allowance()
+            self._file = BlockFile(allowed.files or unreachable("nothing spills without files"), allowed.file_bytes)
+        return self._file
 
     @property
     def little_bytes(self) -> int:
@@ -68,14 +105,18 @@ class Memory(Struct):
 
         Raises `QueryMemoryError`, without counting the rows.
         """
-        size = estimated_bytes(rows)
-        if self.held_bytes + size > MAX_QUERY_BYTES:
+        size_bytes = estimated_bytes(rows)
+        self.take(size_bytes)
+        return size_bytes
+
+    def take(self, size_bytes: int) -> None:
+        """Like `keep`, for a known size."""
+        if self.held_bytes + size_bytes > MAX_QUERY_BYTES:
             raise QueryMemoryError(
-                f"the query holds more than {MAX_QUERY_BYTES // MIB} MiB in sorts, groups and joins",
-                hint="Select fewer rows, or sort, group and join by a primary key.",
+                f"the query holds more than {MAX_QUERY_BYTES // MIB} MiB that cannot be written to a temporary file",
+                hint="Collect fewer rows in single aggregates, recursions and functions.",
             )
-        self.held_bytes += size
-        return size
+        self.held_bytes += size_bytes
 
     def release(self, size_bytes: int) -> None:
         """Stop counting memory that `keep` counted."""

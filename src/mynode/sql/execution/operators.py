@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
-from mynode.base.pausing import empty, with_pauses
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql.catalog.activity import CLUSTER_TABLES
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import LIVE_TABLES, completed, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
 from mynode.sql.plan.result import Completion
@@ -112,18 +113,14 @@ def computed_at_once(source: RowsOf, compute: RowsFunction) -> RowsOf:
 
 
 def gathered(source: Batches) -> Batches:
-    """The same rows, but all of them are read before the first one is returned. Raises `QueryMemoryError`."""
+    """The same rows, but all of them are read before the first one is returned."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        rows: list[Row] = []
-        with context.memory.holder() as hold:
-            try:
-                for batch in source(context):
-                    hold(batch)
-                    rows += batch
-                yield from in_batches(rows)
-            finally:
-                empty(rows)
+        rows: Spool[Row] = Spool(context.memory)
+        with rows:
+            for batch in source(context):
+                rows.add(batch)
+            yield from rows.batches()
 
     return run
 

@@ -1,0 +1,185 @@
+"""`Spool`: a list of rows that moves to the statement's temporary file when it outgrows `work_mem`.
+
+    in the file                             in memory
+    ┌─────────┬─────────┬─────────┐         ┌──────┐
+    │ block 0 │ block 1 │ block 2 │         │ tail │ ◄── add
+    └─────────┴─────────┴─────────┘         └──────┘
+
+Blocks are pickled, because operators also hold values that no table can store, and need them back exactly. Only this
+process can reach the file, and every block has a checksum.
+"""
+
+from __future__ import annotations
+
+import pickle
+from bisect import bisect_right
+from collections.abc import Callable, Iterator, Sequence
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
+
+from mynode.base.disk.temporary import Block
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import empty, pause_if_due
+from mynode.sql.execution.runtime import canonical
+from mynode.values.records import Record
+from mynode.values.sizes import estimated_bytes
+
+if TYPE_CHECKING:
+    from mynode.sql.execution.context import Memory
+
+T = TypeVar("T")
+
+_LOADED_BLOCKS: Final = 6
+"""Enough for a window function, which reads at the current row and at both ends of its frame."""
+_PICKLED_NANS: Final = (b"NaN", b"G\x7f\xf8", b"G\xff\xf8")
+
+
+class Spool(Sequence[T]):
+    """Items, usually rows, in the order in which they were added. They can be read at any time, and in any order.
+
+    Use it in a `with` block, or call `close`. Adding and reading can pause, and raise as a `BlockFile` does. If the
+    node has no files, `add` raises `QueryMemoryError` instead of spilling.
+
+    Args:
+        memory: counts the items in memory, and has the file.
+        size_of: estimates the memory of some items.
+        spills: keep at most a block in memory from the start, because there are many such spools.
+
+    Attributes:
+        size_bytes: the memory that all items would need.
+    """
+
+    __slots__ = (
+        *("_blocks", "_loaded", "_memory", "_size_of", "_starts", "_tail", "_tail_bytes"),
+        *("size_bytes", "spills"),
+    )
+
+    def __init__(
+        self, memory: Memory, size_of: Callable[[Sequence[Any]], int] = estimated_bytes, *, spills: bool = False
+    ) -> None:
+        self.spills = spills
+        self.size_bytes = 0
+        self._memory = memory
+        self._size_of = size_of
+        self._blocks: list[Block] = []
+        self._starts = [0]
+        """The ordinal of the first item of each block, and of the tail."""
+        self._loaded: dict[int, list[T]] = {}
+        self._tail: list[T] = []
+        self._tail_bytes = 0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Free all items. The spool is then empty. Raises nothing."""
+        self._memory.release(self._tail_bytes)
+        self._tail_bytes = self.size_bytes = 0
+        empty(self._tail)
+        if self._blocks:
+            self._starts = [0]
+            self._loaded.clear()
+            while self._blocks:
+                self._memory.file().free(self._blocks.pop())
+
+    def add(self, items: Sequence[T], size_bytes: int | None = None) -> None:
+        """Append items. Give their `size_bytes` if it is known."""
+        memory = self._memory
+        size_bytes = self._size_of(items) if size_bytes is None else size_bytes
+        memory.take(size_bytes)
+        self._tail += items
+        self._tail_bytes += size_bytes
+        self.size_bytes += size_bytes
+        if self._tail_bytes > memory.block_bytes if self.spills else memory.must_spill(self._tail_bytes):
+            self.spill()
+
+    def spill(self) -> None:
+        """Move all items to the file."""
+        self.spills = True
+        tail, memory = self._tail, self._memory
+        blocks = max(1, self._tail_bytes // memory.block_bytes)
+        step = max(1, -(-len(tail) // blocks))
+        for start in range(0, len(tail), step):
+            pause_if_due()
+            items = tail[start : start + step]
+            self._blocks.append(memory.file().write(pickle.dumps(items, pickle.HIGHEST_PROTOCOL)))
+            self._starts.append(self._starts[-1] + len(items))
+        memory.release(self._tail_bytes)
+        self._tail_bytes = 0
+        empty(tail)
+
+    def batches(self) -> Iterator[list[T]]:
+        """The items in lists of at most `limits.ROWS_PER_BATCH`, including those that are added meanwhile."""
+        start = 0
+        while start < len(self):
+            pause_if_due()
+            items, first = self._around(start, keeps=False)
+            if items is self._tail:
+                items = items[start - first : start - first + ROWS_PER_BATCH]
+                first = start
+            for at in range(start - first, len(items), ROWS_PER_BATCH):
+                yield items[at : at + ROWS_PER_BATCH]
+            start = first + len(items)
+
+    def drain(self) -> Iterator[list[T]]:
+        """Like `batches`, for the last time: the spool is closed at the end."""
+        with self:
+            yield from self.batches()
+
+    def __len__(self) -> int:
+        return self._starts[-1] + len(self._tail)
+
+    def __iter__(self) -> Iterator[T]:
+        return chain.from_iterable(self.batches())
+
+    @overload
+    def __getitem__(self, where: int) -> T: ...
+    @overload
+    def __getitem__(self, where: slice) -> list[T]: ...
+    def __getitem__(self, where: int | slice) -> T | list[T]:
+        if not self._blocks:
+            return self._tail[where]
+        if not isinstance(where, slice):
+            ordinal = where + len(self) if where < 0 else where
+            items, first = self._around(ordinal)
+            return items[ordinal - first]
+        start, stop, step = where.indices(len(self))
+        if step != 1:
+            return [self[ordinal] for ordinal in range(start, stop, step)]
+        found: list[T] = []
+        while start + len(found) < stop:
+            items, first = self._around(start + len(found))
+            found += items[start + len(found) - first : stop - first]
+        return found
+
+    def _around(self, ordinal: int, *, keeps: bool = True) -> tuple[list[T], int]:
+        """The block, or the tail, with this item, and the ordinal of its first item."""
+        number = bisect_right(self._starts, ordinal) - 1
+        if number == len(self._blocks):
+            return self._tail, self._starts[-1]
+        items = self._loaded.pop(number, None)
+        if items is None:
+            pause_if_due()
+            items = _unpickled(self._memory.file().read(self._blocks[number]))
+        if keeps:
+            self._loaded[number] = items
+            if len(self._loaded) > _LOADED_BLOCKS:
+                del self._loaded[next(iter(self._loaded))]
+        return items, self._starts[number]
+
+
+def _unpickled(data: bytes) -> list[Any]:
+    items: list[Any] = pickle.loads(data)
+    return list(map(_with_canonical_nans, items)) if any(map(data.__contains__, _PICKLED_NANS)) else items
+
+
+def _with_canonical_nans(item: Any) -> Any:
+    """Dicts and sets find a NaN only by its identity, which pickling loses."""
+    if type(item) is tuple or type(item) is list:
+        return type(item)(map(_with_canonical_nans, item))
+    if isinstance(item, Record):
+        return Record(item.names, _with_canonical_nans(item.values))
+    return canonical(item)
