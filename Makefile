@@ -4,7 +4,7 @@ BIN := .venv/bin
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench test lint unit floors soak metamorphic comparison isolation clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench test lint unit floors soak metamorphic comparison isolation regression clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -59,6 +59,9 @@ comparison: .venv/.dev ## Compare 100,000 random statements each with sqlite3 an
 
 isolation: .venv/.dev ## Run PostgreSQL's isolation specs on three nodes; SPECS=DIR names src/test/isolation of its source
 	@$(BIN)/python -m tests.support.isolation_specs $(SPECS)
+
+regression: .venv/.dev ## Compare PostgreSQL's regression files with PostgreSQL 15; FILES=DIR names src/test/regress/sql of its source
+	@$(BIN)/python -m tests.support.regression_files $(FILES)
 
 clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node; installs them into .venv-clients
 	@$(BIN)/python -m tests.clients.run

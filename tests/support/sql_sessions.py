@@ -183,6 +183,10 @@ class LocalSession:
         invariant(answer.status is not None, "a statement ends with a final reply")
         return answer
 
+    def in_context(self, work: Callable[[], T]) -> T:
+        """Do `work` with the session's time zone and styles."""
+        return self._context.run(work)
+
     def replies(self, steps: Steps[None]) -> list[StatementReply]:
         replies: list[StatementReply] = []
 
