@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 import msgpack
 
-from mynode.base.sql_errors import DuplicateTableError, FeatureNotSupportedError, UndefinedObjectError
+from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
 from mynode.mvcc.garbage import note_garbage
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -81,7 +81,7 @@ from mynode.relation.roles import (
 )
 from mynode.relation.routines import Routine, decode_routine, encode_routine
 from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
-from mynode.values.types import has_rows, is_comparable
+from mynode.values.types import is_comparable
 
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
@@ -359,10 +359,6 @@ def put_table(transaction: Transaction, table: Table) -> None:
     ordinals = {column.ordinal for key in keys for column in key if column.expression is None}
     for ordinal in ordinals.union(() if table.primary_key is None else table.primary_key.columns):
         type_ = table.columns[ordinal].type
-        if has_rows(type_):
-            raise FeatureNotSupportedError(
-                "a key or an index cannot have a column of a composite type", hint="Index its entries: ((c).a)."
-            )
         if not is_comparable(type_):
             raise UndefinedObjectError(
                 f'data type {type_} has no default operator class for access method "btree"',

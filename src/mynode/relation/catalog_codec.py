@@ -237,8 +237,14 @@ def _encode_user_type(type_: UserType) -> _Fields:
     if type_.owner != SUPERUSER_ID:
         fields["owner"] = type_.owner
     if type_.attributes:
-        fields["attributes"] = [(each.name, _encode_type(each.type)) for each in type_.attributes]
-    checks = [(check.name, check.condition) for check in type_.checks]
+        fields["attributes"] = [
+            (each.name, _encode_type(each.type), *([_encode_user_type(each.domain)] if each.domain else []))
+            for each in type_.attributes
+        ]
+    checks = [
+        (check.name, check.condition, *((check.comment, check.not_valid) if check.comment or check.not_valid else ()))
+        for check in type_.checks
+    ]
     more = {"id": type_.id, "base": type_.base and _encode_user_type(type_.base), "comment": type_.comment}
     return _without_defaults({**fields, "default": type_.default, "checks": checks, **more}, required=("name",))
 
@@ -246,7 +252,10 @@ def _encode_user_type(type_: UserType) -> _Fields:
 def _decode_user_type(fields: _Fields) -> UserType:
     checks = tuple(Check(*check) for check in fields.get("checks", ()))
     base = _decode_user_type(fields["base"]) if "base" in fields else None
-    attributes = tuple(ViewColumn(name, _decode_type(type_)) for name, type_ in fields.get("attributes", ()))
+    attributes = tuple(
+        ViewColumn(name, _decode_type(type_), *map(_decode_user_type, domain))
+        for name, type_, *domain in fields.get("attributes", ())
+    )
     found = UserType(
         **{**fields, "attributes": attributes, "type": _decode_type(fields["type"]), "checks": checks, "base": base}
     )

@@ -46,13 +46,29 @@ class Parameter(Frozen):
         return self.mode in "obt"
 
 
+class Aggregation(Frozen):
+    """How an aggregate computes its value.
+
+    Attributes:
+        transition, final: the id of a routine, or the name of a built-in function.
+        initial: the text form of the first state.
+        final_takes_arguments: FINALFUNC_EXTRA. The final function gets a NULL for each argument, after the state.
+    """
+
+    transition: int | str
+    state: TypeReference
+    initial: str | None = None
+    final: int | str | None = None
+    final_takes_arguments: bool = False
+
+
 class Routine(Frozen):
-    """A function or a procedure.
+    """A function, a procedure or an aggregate.
 
     Attributes:
         id: never used again after the routine is dropped.
-        kind: `function` or `procedure`.
-        language: `sql` or `plpgsql`.
+        kind: `function`, `procedure` or `aggregate`.
+        language: `sql` or `plpgsql`; `internal` for an aggregate.
         volatility: i for IMMUTABLE, s for STABLE, v for VOLATILE. Only a volatile routine can write.
         is_definer: it runs with the privileges of its owner (SECURITY DEFINER).
         settings: the names and values of the settings that hold while it runs.
@@ -79,6 +95,7 @@ class Routine(Frozen):
     comment: str | None = None
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = USUAL_GRANTS
+    aggregation: Aggregation | None = None
 
     @property
     def inputs(self) -> list[Parameter]:
@@ -94,6 +111,16 @@ class Routine(Frozen):
     def signature(self) -> tuple[TypeReference, ...]:
         """What tells the routines with one name apart."""
         return tuple(parameter.type for parameter in self.inputs)
+
+    @property
+    def parts(self) -> list[int]:
+        """The ids of the routines that make up an aggregate."""
+        functions = (self.aggregation.transition, self.aggregation.final) if self.aggregation else ()
+        return [each for each in functions if isinstance(each, int)]
+
+    def is_a(self, kind: str) -> bool:
+        """Whether a statement about a `routine`, `function`, `procedure` or `aggregate` can mean it."""
+        return kind in ("routine", self.kind) or (kind, self.kind) == ("function", "aggregate")
 
 
 class Trigger(Frozen):

@@ -314,10 +314,11 @@ class Table(Frozen):
 
 
 class ViewColumn(Frozen):
-    """A column of a view."""
+    """A column of a view, or an attribute of a composite type. Only an attribute can have a copy of a `domain`."""
 
     name: str
     type: SqlType
+    domain: UserType | None = None
 
 
 class ViewUse(Frozen):

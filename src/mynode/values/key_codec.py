@@ -19,7 +19,7 @@ of an encoding is a tag:
 | 0x58 | TIMESTAMP | microseconds since 1970 + 2**63, 8 bytes big-endian                            |
 | 0x60 | TIMESTAMPTZ | the same, in UTC                                                             |
 | 0x68 | UUID      | its 16 bytes                                                                   |
-| 0x70 | array     | its elements, each as here, then 0x02                                           |
+| 0x70 | array, row | its elements or entries, each as here, then 0x02                               |
 | 0x78 | TIME      | microseconds since midnight, 8 bytes big-endian                                |
 | 0x80 | TIMETZ    | microseconds since midnight in UTC + 2**63, 8 bytes; seconds west + 2**31, 4 bytes |
 | 0x88 | INTERVAL  | days + 2**31, 4 bytes; microseconds of the day, 8 bytes. A month has 30 days.  |
@@ -68,6 +68,7 @@ from mynode.values.documents import Jsonb
 from mynode.values.inet import Inet
 from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
 from mynode.values.numeric_keys import INVERTED, encode_numeric
+from mynode.values.records import Record
 from mynode.values.types import Value
 
 FALSE_TAG: Final = 0x10
@@ -155,6 +156,8 @@ def encode_value(value: Value) -> bytes:
             return bytes((INET_TAG, size, *network, bits, *address))
         case Jsonb():
             return _JSONB + value.order
+        case Record():
+            return encode_value(value.values)
         case tuple():
             return _ARRAY + b"".join(map(encode_value, value)) + bytes((_ARRAY_END,))
     unreachable(f"{type(value).__name__} cannot be a key")

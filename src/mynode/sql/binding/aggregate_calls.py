@@ -14,20 +14,37 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.sql.binding.arrays import boxed
+from mynode.sql.binding.late import routines
+from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.functions.function import Function
-from mynode.sql.functions.registry import resolve_aggregate, takes_pairs
+from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.records import row_function
+from mynode.sql.functions.registry import is_aggregate, resolve_aggregate, takes_pairs
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import AggregateCall, Call, Coalesce, Constant, Expression, SortKey, is_nullable
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import ANY, BYTEA, INTEGER, TEXT, UNKNOWN
+from mynode.values.types import ANY, BYTEA, INTEGER, TEXT, UNKNOWN, record_of
 
 if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder
 
 GROUPING: Final = Function("grouping", (ANY,), INTEGER, lambda *_: 0, variadic=True)
 """Stands for `GROUPING(a, b)` until the grouping sets are known (see `planning.grouping`)."""
+
+
+def names_aggregate(node: ast.FunctionCall) -> bool:
+    """Whether the call is that of an aggregate, built in or user-defined."""
+    return (node.schema is None and is_aggregate(node.name)) or _may_be_own(node)
+
+
+def _may_be_own(node: ast.FunctionCall) -> bool:
+    return bool(current_catalog().routines) and routines.names_aggregate(node)
+
+
+def finished(aggregate: Aggregate, result: Expression) -> Expression:
+    """The value of an aggregate, after its final function if it is user-defined."""
+    return result if aggregate.then is None else Call(aggregate.then, (result,))
 
 
 def aggregate_call(
@@ -41,6 +58,14 @@ def aggregate_call(
 
     Raises `UndefinedFunctionError`, `DatatypeMismatchError` or `InvalidColumnReferenceError`.
     """
+    keys = tuple(
+        SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
+        for value, item in zip(order, node.order_by, strict=True)
+    )
+    if _may_be_own(node) and (own := routines.bind_aggregate(node, arguments, calls)):
+        row = Call(row_function(record_of(tuple(("", value.type) for value in own[1]))), tuple(own[1]))
+        call = AggregateCall(own[0], row, node.distinct, filter_, None, keys)
+        return _distinct_in_order(call, own[1], node) if node.distinct else call
     if node.star and node.name == "count":
         return AggregateCall(resolve_aggregate("count", (), node.position), None, False, filter_)
     _check_count(node)
@@ -58,10 +83,6 @@ def aggregate_call(
             second = Coalesce((second, Constant(b"" if wanted is BYTEA else "", wanted)), wanted)
     if aggregate.takes_nulls:
         argument = boxed(argument)
-    keys = tuple(
-        SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
-        for value, item in zip(order, node.order_by, strict=True)
-    )
     call = AggregateCall(aggregate, argument, node.distinct, filter_, second, keys)
     return _distinct_in_order(call, given, node) if node.distinct else call
 

@@ -23,10 +23,16 @@ from mynode.base.sql_errors import (
     WindowingError,
 )
 from mynode.sql import plan
-from mynode.sql.binding.aggregate_calls import aggregate_call, check_plain_call, grouping_call
+from mynode.sql.binding.aggregate_calls import (
+    aggregate_call,
+    check_plain_call,
+    finished,
+    grouping_call,
+    names_aggregate,
+)
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
-from mynode.sql.binding.domains import in_domain
+from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
@@ -56,7 +62,7 @@ from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.records import entry_of
-from mynode.sql.functions.registry import is_aggregate, is_function
+from mynode.sql.functions.registry import is_function
 from mynode.sql.functions.series import as_records
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -254,7 +260,7 @@ class Binder:
         coerced = coerce(bound, target, CastLevel.ASSIGNMENT, self._parameters, position)
         if coerced is None:
             raise assignment_mismatch(column_name, target, bound.type, position)
-        return coerced
+        return with_attribute_rules(coerced)
 
     def of_one_type(self, left: Expression, right: Expression, position: int) -> tuple[Expression, ...]:
         """Both columns of a USING, cast to the type of the joined column."""
@@ -454,7 +460,7 @@ class Binder:
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
-        return in_domain(coerced, domain_named(node.type), self._ids, check_condition)
+        return in_domain(with_attribute_rules(coerced), domain_named(node.type), self._ids, check_condition)
 
     def _array(self, node: ast.ArrayValue, wanted: SqlType | None) -> Expression:
         parts = [
@@ -478,7 +484,7 @@ class Binder:
         return element_or_slice(self._calls, self.bind(node.array), node, bounds)
 
     def _call(self, node: ast.FunctionCall) -> Expression:
-        if _may_be_routine(node):
+        if _may_be_routine(node) and not names_aggregate(node):
             check_plain_call(node)
             call = routines.bind_call(node, self, self._calls, in_from=False)
             return self._each_row(call, node.position) if call.function.columns else call
@@ -487,7 +493,7 @@ class Binder:
             return ordered_set(self, self._calls, node)
         if node.over is not None:
             return self._over_window(node, node.over)
-        if is_aggregate(node.name):
+        if names_aggregate(node):
             return self._aggregate(node)
         check_plain_call(node)
         match node.name:
@@ -550,7 +556,8 @@ class Binder:
             filter_ = None if node.filter is None else self.condition(node.filter, "FILTER")
             arguments = [self.bind(argument) for argument in node.arguments]
             order = [self.value(item.expression) for item in node.order_by]
-        return self.own_aggregate(aggregate_call(self._calls, node, arguments, order, filter_), node.position)
+        call = aggregate_call(self._calls, node, arguments, order, filter_)
+        return finished(call.aggregate, self.own_aggregate(call, node.position))
 
     @contextmanager
     def inside_aggregate(self, position: int) -> Iterator[None]:

@@ -217,6 +217,9 @@ def _changed_domain(domain: UserType, change: Change) -> UserType:
         default=domain.default and change(Definition(domain, None, domain.default)),
         checks=_changed_checks(domain, change),
         base=domain.base and _changed_domain(domain.base, change),
+        attributes=tuple(
+            replace(each, domain=each.domain and _changed_domain(each.domain, change)) for each in domain.attributes
+        ),
     )
 
 

@@ -7,7 +7,8 @@ from functools import lru_cache
 
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
-from mynode.sql.binding.names import full_type_name
+from mynode.sql.binding.late import routines
+from mynode.sql.binding.names import current_catalog, full_type_name
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.conversions import CAST_SYMBOL
@@ -24,7 +25,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import BOOLEAN, Value
+from mynode.values.types import BOOLEAN, Value, is_composite
 
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
@@ -47,6 +48,14 @@ def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: Bin
             for check in each.checks
         ]
     return Call(_enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions))
+
+
+def with_attribute_rules(value: Expression) -> Expression:
+    """The value of a composite type after the lengths and domains of its attributes; any other value as it is."""
+    if not is_composite(value.type.element or value.type):
+        return value
+    restrict = routines.restricting(value.type, current_catalog())
+    return value if restrict is None else Call(restrict, (value,))
 
 
 def in_domain(value: Expression, domain: UserType | None, ids: ColumnIds, bind: BindCondition) -> Expression:

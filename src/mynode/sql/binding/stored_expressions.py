@@ -15,7 +15,7 @@ from mynode.relation.names import qualified
 from mynode.relation.schema import Column, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder, check_condition
-from mynode.sql.binding.domains import checked_value
+from mynode.sql.binding.domains import checked_value, with_attribute_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
@@ -82,6 +82,8 @@ def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
 def domain_rules(table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) -> Iterator[plan.CheckRule]:
     """A rule for each column with a domain. It has the name of the domain."""
     for column, value in zip(table.columns, map(ColumnValue, columns), strict=True):
+        if (restricted := with_attribute_rules(value)) is not value:  # COPY assigns values without a binder.
+            yield plan.CheckRule(column.type.name, Call(_IS_COMPUTED, (restricted,)))
         if column.domain is not None:
             checked = checked_value(value, column.domain, ids, check_condition)
             yield plan.CheckRule(column.domain.name, Call(_IS_COMPUTED, (checked,)))

@@ -17,11 +17,11 @@ from mynode.base.sql_errors import (
     WindowingError,
     WrongObjectTypeError,
 )
-from mynode.sql.binding.aggregate_calls import aggregate_call
+from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_aggregate
 from mynode.sql.binding.coercion import coerce, matching_type
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.functions.registry import is_aggregate, is_function, undefined_function
+from mynode.sql.functions.registry import is_function, undefined_function
 from mynode.sql.functions.windows import RANGE_OFFSETS, WINDOW_FUNCTIONS, WindowFunction
 from mynode.sql.plan.expressions import (
     DEFAULT_FRAME,
@@ -71,7 +71,7 @@ class Windows:
                 raise WindowingError(f'window "{each.name.name}" is already defined', position=each.window.position)
             self._named[each.name.name] = self._bound(each.window, is_named=True)
 
-    def call(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> WindowCall:
+    def call(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> Expression:
         """The call of a window function, or of an aggregate with OVER."""
         if self.refusal is not None:
             raise WindowingError(self.refusal, position=node.position)
@@ -85,10 +85,10 @@ class Windows:
             filter_ = None if node.filter is None else self._binder.condition(node.filter, "FILTER")
         bound = self._find(over) if isinstance(over, ast.Identifier) else self._bound(over)
         window, frame = bound.window, bound.frame or DEFAULT_FRAME
-        if is_aggregate(node.name):
+        if names_aggregate(node):
             call = aggregate_call(self._calls, node, arguments, (), filter_)
             given = tuple(argument for argument in (call.argument, call.second) if argument is not None)
-            return WindowCall(call.aggregate, given, filter_, window, frame, call.type)
+            return finished(call.aggregate, WindowCall(call.aggregate, given, filter_, window, frame, call.type))
         function = WINDOW_FUNCTIONS.get(node.name)
         if function is None and is_function(node.name):
             raise WrongObjectTypeError(

@@ -60,7 +60,7 @@ def named_objects(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
 
 def _of_types(objects: CatalogObjects) -> Iterator[Row]:
     for _, type_ in user_types(objects.catalog):
-        for single in (each.type.element or each.type for each in type_.attributes):
+        for single in (each.domain or each.type.element or each.type for each in type_.attributes):
             if single.oid >= FIRST_OID:
                 yield TYPE_OID, type_.oid, 0, TYPE_OID, single.oid, 0, _NORMAL
         if type_.is_domain:

@@ -123,6 +123,12 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
         yield oids[key], aggregate.name, "a", False, False, "i", len(types), aggregate.result.oid, types, aggregate.name
 
 
+def built_in_oid(name: str, objects: CatalogObjects) -> int:
+    """The oid of a built-in function with this name."""
+    oids = objects.kept(built_in_oid, lambda: {each: int(str(oid)) for oid, each, *_ in _functions(objects)})
+    return oids[name]
+
+
 def _parameters(aggregate: Aggregate) -> tuple[SqlType, ...]:
     return (aggregate.parameter or ANY, *(() if aggregate.second is None else (aggregate.second,)))
 

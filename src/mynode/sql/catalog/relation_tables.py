@@ -100,7 +100,7 @@ def _columns(relation: Relation) -> abc.Sequence[Column]:
     if isinstance(of, SystemTable):
         return _system_columns(of.full_name)
     if isinstance(of, View):
-        return [Column(column.name, column.type, False, 0) for column in of.columns]
+        return [Column(column.name, column.type, False, 0, domain=column.domain) for column in of.columns]
     if isinstance(index, Index):
         types = [*column_types(of, index), *(of.columns[ordinal].type for ordinal in index.included)]
         return [Column(name, type_, False, 0) for name, type_ in zip(column_names(of, index), types, strict=True)]
@@ -209,7 +209,8 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():
         yield (
-            *(oid, check.name, objects.schemas[schema.name], "c", True, 0, 0, *_referenced(check, objects)),
+            *(oid, check.name, objects.schemas[schema.name], "c", not check.not_valid, 0, 0),
+            *_referenced(check, objects),
             *(True, False, None, check.condition, False, False, domain.oid),
         )
 

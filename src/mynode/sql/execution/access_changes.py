@@ -268,7 +268,7 @@ class _AccessChange:
         if named.names is None:
             schemas = {self._schema(schema.name, schema.position).name for schema in named.schemas}
             for routine in self._catalog.routines.values():
-                if routine.schema in schemas and named.kind in ("ROUTINE", routine.kind.upper()):
+                if routine.schema in schemas and routine.is_a(named.kind.lower()):
                     yield routine
             if named.kind == "TABLE":
                 yield from [on for on in self._catalog.relations() if on.schema in schemas and type(on) is not Sequence]

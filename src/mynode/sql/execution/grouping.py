@@ -88,7 +88,7 @@ class _Groups:
                 values = _not_seen(values, self._seen.setdefault((key, ordinal), set()))
             if step.distinct or step.aggregate.keeps_values:
                 self._hold([(value,) for value in values])
-            states[ordinal] = step.aggregate.step(states[ordinal], values)
+            states[ordinal] = step.aggregate.bound_to(self._context).step(states[ordinal], values)
 
     def take_in_order(self, states: list[Any]) -> None:
         """Sort the rows for aggregates with ORDER BY, and process them."""
@@ -103,7 +103,7 @@ class _Groups:
                     values = _EVERY_ROW * len(portion) if step.values is None else step.values(portion, self._context)
                     if step.distinct:
                         values = _not_seen(values, seen)
-                    states[ordinal] = step.aggregate.step(states[ordinal], values)
+                    states[ordinal] = step.aggregate.bound_to(self._context).step(states[ordinal], values)
 
 
 def grouped(

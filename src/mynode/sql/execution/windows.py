@@ -140,6 +140,7 @@ def _changes(before: Row | None, keys: list[Row]) -> list[bool]:
 def _aggregated(partition: _Partition, aggregate: Aggregate) -> Iterator[Value]:
     """The aggregate over the frame of each row."""
     (arguments,), rows, context = partition.step.arguments, partition.rows, partition.context
+    aggregate = aggregate.bound_to(context)
     cells: list[Any] = []
     with context.memory.holder() as hold:
         try:

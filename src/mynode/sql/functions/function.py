@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, TypeAlias
 
 from mynode.relation.routines import Routine
@@ -73,6 +74,8 @@ class Aggregate:
             state, and {v} is the value.
         merge: combines the states of two consecutive runs of rows. So a window that moves from row to
             row needs only a few steps per row. Without it, each frame is aggregated from its start.
+        takes_context: `step` needs the execution context. The executor calls `bound_to` first.
+        then: a function that the binder calls on the result: the final function of a user-defined aggregate.
     """
 
     name: str
@@ -87,3 +90,9 @@ class Aggregate:
     inline: str | None = None
     takes_nulls: bool = False
     merge: Callable[[Any, Any], object] | None = None
+    takes_context: bool = False
+    then: Function | None = None
+
+    def bound_to(self, context: object) -> Aggregate:
+        """The aggregate for one execution."""
+        return replace(self, step=partial(self.step, context), takes_context=False) if self.takes_context else self

@@ -58,6 +58,7 @@ from mynode.sql.functions.number_reading import NUMBER_READING
 from mynode.sql.functions.number_templates import NUMBER_TEMPLATES
 from mynode.sql.functions.numeric import NUMERICS
 from mynode.sql.functions.object_names import OBJECT_NAMES
+from mynode.sql.functions.operator_names import operators_by_name
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.functions.regular_expressions import REGULAR_EXPRESSIONS
@@ -98,6 +99,7 @@ def _by_name(functions: Iterable[Function]) -> dict[str, tuple[Function, ...]]:
 
 
 FUNCTIONS: Final = (
+    *operators_by_name((*ARITHMETIC, *NUMERICS, *COMPARISONS, *STRINGS, *JSON_CHANGES)),
     *ARITHMETIC,
     *NUMERICS,
     *MATHEMATICS,

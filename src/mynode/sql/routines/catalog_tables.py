@@ -15,6 +15,7 @@ from mynode.relation.schema import Column, Table, View
 from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.dependency_tables import named_objects
 from mynode.sql.catalog.filling import Filling
+from mynode.sql.catalog.fixed_tables import built_in_oid
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects, checksum_oids
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.routines import texts
@@ -25,12 +26,13 @@ from mynode.sql.routines.resolution import named
 from mynode.sql.routines.settings import as_text
 from mynode.sql.routines.syntax import parse_signature_text
 from mynode.values.arrays import Vector
-from mynode.values.types import Row, SqlType, type_of_oid
+from mynode.values.types import ObjectId, Row, SqlType, type_of_oid
 
 _PROC, _TRIGGER, _TYPE, _CLASS, _NAMESPACE = 1255, 2620, 1247, 1259, 2615
 """The oids of the system tables."""
-_LANGUAGES: Final = {"sql": 14, "plpgsql": 13_560}
+_LANGUAGES: Final = {"internal": 12, "sql": 14, "plpgsql": 13_560}
 _BITS: Final = {"BEFORE": 2, "INSERT": 4, "DELETE": 8, "UPDATE": 16, "TRUNCATE": 32, "INSTEAD OF": 64, "AFTER": 0}
+_ROUTINE_TYPES: Final = {"function": "FUNCTION", "procedure": "PROCEDURE"}
 _MODES: Final = {"i": "IN", "v": "IN", "o": "OUT", "t": "OUT", "b": "INOUT"}
 
 
@@ -72,6 +74,20 @@ def _routines(objects: CatalogObjects) -> Iterator[Row]:
         )
 
 
+def _aggregates(objects: CatalogObjects) -> Iterator[Row]:
+    def function(each: int | str | None) -> ObjectId:
+        if isinstance(each, int):
+            return ObjectId(FIRST_ID + each, texts.name_text(objects.catalog.routines[each]))
+        return ObjectId(0, "-") if each is None else ObjectId(built_in_oid(each, objects), each)
+
+    for routine in objects.catalog.routines.values():
+        if (parts := routine.aggregation) is not None:
+            yield (
+                *(function(routine.id), "n", function(parts.transition), function(parts.final), *[function(None)] * 6),
+                *(parts.final_takes_arguments, "r", "r", _type_oid(parts.state, objects), parts.initial),
+            )
+
+
 def _numbers(relation: Table | View, slots: tuple[int, ...]) -> list[int]:
     numbers = {column.slot: number for number, column in enumerate(relation.columns, 1) if isinstance(column, Column)}
     return [numbers[slot] for slot in slots]
@@ -111,6 +127,7 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for routine in with_pauses(objects.catalog.routines.values()):
         yield _PROC, FIRST_ID + routine.id, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
+        yield from ((_PROC, FIRST_ID + routine.id, _PROC, FIRST_ID + part, 0, "n") for part in routine.parts)
         for parameter in routine.parameters:
             yield from ((_PROC, FIRST_ID + routine.id, *needed) for needed in named_objects(parameter.default, objects))
         for each in types_of(routine):
@@ -150,7 +167,13 @@ def _standard_routines(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
     for routine in with_pauses(catalog.routines.values()):
         yield (
-            *(*_specific(routine, catalog), catalog.database_name, routine.schema, routine.name, routine.kind.upper()),
+            *(
+                *_specific(routine, catalog),
+                catalog.database_name,
+                routine.schema,
+                routine.name,
+                _ROUTINE_TYPES.get(routine.kind),
+            ),
             *((None, None) if routine.kind == "procedure" else _data_type(routine.result, catalog)),
             *("SQL" if routine.language == "sql" else "EXTERNAL", routine.body, routine.language.upper(), "GENERAL"),
             *("YES" if routine.volatility == "i" else "NO", "MODIFIES", "YES" if routine.is_strict else "NO"),
@@ -190,6 +213,11 @@ FILLINGS: Final[Mapping[str, Filling]] = {
         "proisstrict proretset provolatile proparallel pronargs pronargdefaults prorettype proargtypes proallargtypes "
         "proargmodes proargnames proargdefaults prosrc proconfig proacl",
         _routines,
+    ),
+    "pg_catalog.pg_aggregate": Filling(
+        "aggfnoid aggkind aggtransfn aggfinalfn aggcombinefn aggserialfn aggdeserialfn aggmtransfn aggminvtransfn "
+        "aggmfinalfn aggfinalextra aggfinalmodify aggmfinalmodify aggtranstype agginitval",
+        _aggregates,
     ),
     "pg_catalog.pg_trigger": Filling(
         "oid tgrelid tgname tgfoid tgtype tgenabled tgdeferrable tginitdeferred tgnargs tgattr tgargs tgqual "

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Final, TypeAlias
+from functools import partial
+from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
@@ -27,9 +28,12 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import ColumnValue, Expression
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
+from mynode.values.arrays import change_elements
 from mynode.values.casts import CastLevel
 from mynode.values.records import Record
 from mynode.values.types import (
@@ -42,6 +46,7 @@ from mynode.values.types import (
     SqlType,
     Value,
     array_of,
+    is_composite,
     python_types,
     record_of,
     type_of_oid,
@@ -50,7 +55,8 @@ from mynode.values.types import (
 
 TRIGGER: Final = 2279
 REFCURSOR: Final = 1790
-ANY_ELEMENTS: Final = {2283: "anyelement", 2776: "anynonarray", 3500: "anyenum"}
+ANY_ELEMENT: Final = 2283
+ANY_ELEMENTS: Final = {ANY_ELEMENT: "anyelement", 2776: "anynonarray", 3500: "anyenum"}
 ANY_COMPATIBLES: Final = {5077: "anycompatible", 5079: "anycompatiblenonarray"}
 ANY_ARRAYS: Final = {2277: "anyarray", 5078: "anycompatiblearray"}
 POLYMORPHIC: Final = ANY_ELEMENTS | ANY_COMPATIBLES | ANY_ARRAYS
@@ -137,6 +143,38 @@ class DataType:
         return lambda value, context: compute(((value,),), context)[0][0]
 
 
+def restricting(type_: SqlType, catalog: Catalog) -> Function | None:
+    """The function that applies the lengths and domains of a composite type's attributes; None if they have none.
+
+    `type_` can also be an array of the composite type.
+    """
+    key = (restricting, type_)
+    if key not in catalog.derived:
+        restrict = _restriction(type_, catalog)
+        catalog.derived[key] = restrict and Function(
+            CAST_SYMBOL + type_.name, (type_,), type_, restrict, takes_context=True
+        )
+    found: Function | None = catalog.derived[key]
+    return found
+
+
+def _restriction(type_: SqlType, catalog: Catalog) -> Callable[[ExecutionContext, Any], Value] | None:
+    single = type_.element or type_
+    own = user_type(single.oid, catalog) if is_composite(single) else None
+    fields = [(_of_column(each), _restriction(each.type, catalog)) for each in own[1].attributes] if own else []
+    if not any(field.domain or field.declared.modifier != -1 or inner for field, inner in fields):
+        return None
+
+    def of_row(context: ExecutionContext, row: Record) -> Record:
+        values = [
+            field.convert(value if inner is None or value is None else inner(context, value), field.type, context)
+            for (field, inner), value in zip(fields, row.values, strict=True)
+        ]
+        return Record(row.names, tuple(values))
+
+    return of_row if type_ is single else lambda context, array: change_elements(array, partial(of_row, context))
+
+
 def field_types(row: Record, type_: SqlType) -> list[SqlType]:
     """The types of a row's entries. The values must tell them if the row is only known to be a `record`."""
     return [field for _, field in type_.fields] if type_.fields else list(map(_type_of_value, row.values))
@@ -169,7 +207,7 @@ def rows_of(relation: Table | View) -> DataType:
 
 
 def _of_column(column: Column | ViewColumn) -> DataType:
-    return DataType(column.type, column.domain if isinstance(column, Column) else None)
+    return DataType(column.type, column.domain)
 
 
 # --- types as they are written ----------------------------------------------------------------------------------------
@@ -197,7 +235,7 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
         if written.is_row:
             return _relation(written.names, catalog).key, False
         column = _column(written, catalog)
-        return column.domain.oid if isinstance(column, Column) and column.domain else column.type.oid
+        return column.domain.oid if column.domain else column.type.oid
     if written.schema is None and written.name in _PSEUDO_OIDS and not written.is_array:
         return _PSEUDO_OIDS[written.name]
     if (domain := domain_named(written)) is not None:

@@ -1,4 +1,4 @@
-"""CREATE, ALTER, DROP and COMMENT ON of functions and procedures."""
+"""CREATE, ALTER, DROP and COMMENT ON of functions, procedures and aggregates."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from mynode.relation.schema import NO_ID
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, current_role, denied, has_privilege, is_member, role_named
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.routines import settings, syntax
+from mynode.sql.routines import aggregates, settings, syntax
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     POLYMORPHIC,
@@ -96,7 +96,7 @@ def find_routine(signature: syntax.Signature, kind: str, catalog: Catalog) -> Ro
         raise InvalidSchemaNameError(f'schema "{name.schema}" does not exist', position=name.position)
     found = named(name.schema, name.name, catalog)
     if signature.parameters is None:
-        first = {each.signature: each for each in reversed(found) if kind in ("routine", each.kind)}
+        first = {each.signature: each for each in reversed(found) if each.is_a(kind)}
         if len(first) > 1:
             hint = f"Specify the argument list to select the {kind} unambiguously."
             raise AmbiguousFunctionError(f'{kind} name "{name}" is not unique', hint=hint)
@@ -108,8 +108,8 @@ def find_routine(signature: syntax.Signature, kind: str, catalog: Catalog) -> Ro
     for routine in found:
         is_whole = routine.kind == "procedure" and types == tuple(each.type for each in routine.parameters)
         if routine.signature == types or is_whole:
-            if kind not in ("routine", routine.kind):
-                raise WrongObjectTypeError(f"{shown} is not a {kind}")
+            if not routine.is_a(kind):
+                raise WrongObjectTypeError(f"{shown} is not a{'n' * (kind == 'aggregate')} {kind}")
             return routine
     raise UndefinedFunctionError(f"{word} {shown} does not exist")
 
@@ -126,6 +126,8 @@ def named_in_grant(text: str, catalog: Catalog) -> list[Routine]:
 
 def _owned(signature: syntax.Signature, kind: str, tables: TableNames) -> Routine:
     routine = find_routine(signature, kind, tables.catalog)
+    if kind == "function" and routine.aggregation is not None:
+        raise WrongObjectTypeError(f'"{routine.name}" is an aggregate function', hint="Write AGGREGATE for FUNCTION.")
     tables.need(USAGE, tables.catalog.schemas[routine.schema])
     tables.need(OWNERSHIP, routine)
     check_needs(tables)
@@ -152,12 +154,17 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
     check_needs(tables)
     if "language" not in fields:
         raise InvalidFunctionDefinitionError("no language specified")
-    check_language(fields["language"])
+    if statement.aggregate is None:
+        check_language(fields["language"])
     if "body" not in fields:
         raise InvalidFunctionDefinitionError("no function body specified")
     parameters = _parameters(statement, catalog)
-    draft = Routine(NO_ID, schema, name.name, statement.kind, parameters, _result(statement, parameters, catalog))
-    routine = _with_options(replace(draft, returns_set=statement.returns_set), statement.options, context)
+    draft = Routine(NO_ID, schema, name.name, statement.kind, parameters, VOID.oid, statement.returns_set)
+    if statement.aggregate is None:
+        draft = replace(draft, result=_result(statement, parameters, catalog))
+    else:
+        draft = aggregates.defined(draft, statement.aggregate, catalog)
+    routine = _with_options(draft, statement.options, context)
     _check_types(routine, catalog)
     old = next((each for each in named(schema, name.name, catalog) if each.signature == routine.signature), None)
     if old is None:
@@ -170,7 +177,7 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
     else:
         raise DuplicateFunctionError(f'function "{name.name}" already exists with same argument types')
     put_object(context.transaction, routine)  # before the check of its body, which may call it
-    if settings.value_of("check_function_bodies", context) != "off":
+    if routine.aggregation is None and settings.value_of("check_function_bodies", context) != "off":
         _check_body(routine, context)
 
 
@@ -184,6 +191,8 @@ def _parameters(statement: syntax.CreateRoutine, catalog: Catalog) -> tuple[Para
             for each in found
         ):
             raise InvalidFunctionDefinitionError(f'parameter name "{new.name}" used more than once')
+        if statement.aggregate is not None and (new.is_output or new.default is not None):
+            raise InvalidFunctionDefinitionError("aggregates cannot have output arguments or defaults")
         if is_passed and any(each.mode == "v" for each in found):
             raise InvalidFunctionDefinitionError("VARIADIC parameter must be the last input parameter")
         if new.mode == "v" and new.type not in ANY_ARRAYS and referenced_type(new.type, catalog).type.element is None:

@@ -40,7 +40,8 @@ def all_triggers(catalog: Catalog) -> Iterator[tuple[Table | View, Trigger]]:
 
 def types_of(routine: Routine) -> list[TypeReference]:
     """The types in a routine's signature."""
-    return list(dict.fromkeys([*(parameter.type for parameter in routine.parameters), routine.result]))
+    state = [routine.aggregation.state] if routine.aggregation else []
+    return list(dict.fromkeys([*(parameter.type for parameter in routine.parameters), routine.result, *state]))
 
 
 def drop_routines(routines: Sequence[Routine], tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
@@ -48,6 +49,14 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
     catalog, dropped = tables.catalog, list[str]()
     for routine in routines:
         what, now = _described(routine, catalog), context.unrecorded_catalog()
+        if routine.id not in now.routines:  # CASCADE has dropped it.
+            continue
+        if users := [each for each in now.routines.values() if routine.id in each.parts]:
+            if not cascade and not set(users) <= set(routines):
+                raise still_needed(what, [f"{_described(each, catalog)} depends on {what}" for each in users])
+            dropped += [_described(each, catalog) for each in users if each not in routines]
+            drop_routines(users, tables, context, cascade=cascade)
+            now = context.unrecorded_catalog()
         triggers = [each for each in all_triggers(now) if routine.id in _called_by_trigger(*each, now)]
         callers = [each for each, called in _callers(routine, now) if routine.id in called]
         details = [f"{each} depends on {what}" for each in (*(_trigger(*each) for each in triggers), *callers)]
@@ -172,6 +181,8 @@ def _follow(node: plan.Move | plan.RenameSchema, catalog: Catalog, context: Exec
     for old in catalog.routines.values():
         parameters = tuple(replace(each, type=moved(each.type)) for each in old.parameters)
         new = replace(old, schema=schemas.get(old.schema, old.schema), parameters=parameters, result=moved(old.result))
+        if old.aggregation is not None:
+            new = replace(new, aggregation=replace(old.aggregation, state=moved(old.aggregation.state)))
         if new != old:
             put_object(context.transaction, new)
 
@@ -183,6 +194,10 @@ def _check_routines(before: Catalog, tables: TableNames, context: ExecutionConte
         gone = [f"type {type_text(each, before)}" for each in types_of(routine) if not exists(each, catalog)]
         if gone or routine.schema not in catalog.schemas:
             lost.append((routine, gone[0] if routine.schema in catalog.schemas else f"schema {routine.schema}"))
+    causes = {routine.id: what for routine, what in lost}
+    for routine in catalog.routines.values():
+        if routine.id not in causes and (part := next((each for each in routine.parts if each in causes), None)):
+            lost.append((routine, causes[part]))
     if lost and not cascade:
         raise still_needed(lost[0][1], [f"{_described(routine, before)} depends on {what}" for routine, what in lost])
     if lost:

@@ -1,12 +1,15 @@
 """Everything that the engine uses of this package, through `binding.late`."""
 
 from mynode.sql.routines.activation import with_routines as with_routines
+from mynode.sql.routines.aggregates import bind_aggregate as bind_aggregate
+from mynode.sql.routines.aggregates import names_aggregate as names_aggregate
 from mynode.sql.routines.catalog_tables import FILLINGS as FILLINGS
 from mynode.sql.routines.catalog_tables import described as described
 from mynode.sql.routines.catalog_tables import is_visible_routine as is_visible_routine
 from mynode.sql.routines.catalog_tables import routine_oid as routine_oid
 from mynode.sql.routines.changes import cascade as cascade
 from mynode.sql.routines.changes import change as change
+from mynode.sql.routines.data_types import restricting as restricting
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant
 from mynode.sql.routines.dependents import with_dependents as with_dependents
 from mynode.sql.routines.resolution import bind_call as bind_call

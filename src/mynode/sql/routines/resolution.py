@@ -85,6 +85,7 @@ class Choice(Frozen):
         gathers: whether the last arguments become the array of a VARIADIC parameter.
         types: the types of all parameters.
         result: None if a polymorphic type is unknown.
+        element: what the polymorphic types stand for.
     """
 
     routine: Routine
@@ -92,6 +93,7 @@ class Choice(Frozen):
     gathers: bool
     types: Sequence[DataType]
     result: DataType | None
+    element: SqlType | None
 
     def wanted(self, ordinal: int) -> SqlType:
         """The type of an argument for this parameter."""
@@ -144,6 +146,8 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     if len(best) != 1:
         _refuse(node, given, kind, is_ambiguous=bool(best))
     choice = candidates[best[0]]
+    if "aggregate" in (kind, choice.routine.kind) and choice.routine.kind != kind:
+        raise WrongObjectTypeError(f"{_call_text(node, given)} is not a{'n' * (kind == 'aggregate')} {kind}")
     if choice.routine.kind != kind:
         what, hint = ("a", "procedure, use CALL") if kind == "function" else ("not a", "function, use SELECT")
         message = f"{_call_text(node, given)} is {what} procedure"
@@ -182,6 +186,7 @@ def _call_text(node: ast.FunctionCall, given: Sequence[SqlType]) -> str:
 
 
 def _refuse(node: ast.FunctionCall, given: Sequence[SqlType], kind: str, *, is_ambiguous: bool) -> NoReturn:
+    kind = "function" if kind == "aggregate" else kind
     call, casts = f"{kind} {_call_text(node, given)}", "You might need to add explicit type casts."
     if is_ambiguous:
         hint = f"Could not choose a best candidate {kind}. {casts}"
@@ -225,9 +230,8 @@ def _arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType]
         if parameters[ordinal].type == RECORD.oid and type_.fields:
             known[ordinal] = DataType(type_)
     types = [each or DataType(TEXT) for each in known]
-    return Choice(
-        routine, ordinals, gathers, types, result_type(routine, types, type_of(routine.result)) if all(known) else None
-    )
+    result = result_type(routine, types, type_of(routine.result)) if all(known) else None
+    return Choice(routine, ordinals, gathers, types, result, next(iter(elements.values()), None))
 
 
 def result_type(routine: Routine, types: Sequence[DataType], declared: DataType | None) -> DataType | None:
@@ -294,13 +298,27 @@ def call_of(
     in_from: bool,
 ) -> Call:
     """The call with one argument for each input of the routine."""
-    routine = choice.routine
+    routine, values = choice.routine, arguments_of(choice, node, arguments, calls, catalog)
+    CALLED.get([]).append((routine, node))
+    if (notes := current_notes()) is not None:
+        notes.routines[id(node)] = routine
+    key = (Instance, routine.id, in_from, *[each.type for each in choice.types])
+    if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
+        result = choice.result or unreachable("checked with the arguments")
+        catalog.derived[key] = _function(Instance(routine, choice.types, result), in_from=in_from)
+    return Call(catalog.derived[key], tuple(values))
+
+
+def arguments_of(
+    choice: Choice, node: ast.FunctionCall, arguments: Sequence[Expression], calls: TypedCalls, catalog: Catalog
+) -> list[Expression]:
+    """One value for each input of the routine."""
     if choice.result is None:
         raise DatatypeMismatchError(
             "could not determine polymorphic type because input has type unknown", position=node.position
         )
     values: list[Expression] = []
-    for ordinal, parameter in enumerate(routine.parameters):
+    for ordinal, parameter in enumerate(choice.routine.parameters):
         given = [
             calls.coerced(argument, choice.wanted(ordinal), CastLevel.IMPLICIT, written.position)
             for argument, written, target in zip(arguments, node.arguments, choice.ordinals, strict=True)
@@ -311,13 +329,7 @@ def call_of(
             values.append(Call(_array_function(type_, catalog), tuple(given)))
         elif parameter.is_input:
             values.append(given[0] if given else calls.coerced(_default(parameter), type_, CastLevel.ASSIGNMENT, 0))
-    CALLED.get([]).append((routine, node))
-    if (notes := current_notes()) is not None:
-        notes.routines[id(node)] = routine
-    key = (Instance, routine.id, in_from, *[each.type for each in choice.types])
-    if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
-        catalog.derived[key] = _function(Instance(routine, choice.types, choice.result), in_from=in_from)
-    return Call(catalog.derived[key], tuple(values))
+    return values
 
 
 def _array_function(type_: SqlType, catalog: Catalog) -> Function:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias, TypeVar
 
@@ -24,7 +25,7 @@ from mynode.sql.syntax.tokens import DECIMAL, END, INTEGER, STRING
 
 T = TypeVar("T")
 
-KINDS: Final = ("function", "procedure", "routine")
+KINDS: Final = ("function", "procedure", "aggregate", "routine")
 EVENTS: Final = ("INSERT", "DELETE", "UPDATE", "TRUNCATE")
 
 
@@ -59,8 +60,18 @@ class Options(Frozen):
 FROM_CURRENT: Final = ("\0",)
 
 
+class AggregateOptions(Frozen):
+    """The options of CREATE AGGREGATE that have an effect. See `relation.routines.Aggregation`."""
+
+    transition: ast.TableName
+    state: WrittenType
+    initial: str | None
+    final: ast.TableName | None
+    final_takes_arguments: bool
+
+
 class CreateRoutine(Frozen):
-    """CREATE FUNCTION or CREATE PROCEDURE. The columns of RETURNS TABLE are among the parameters."""
+    """CREATE FUNCTION, PROCEDURE or AGGREGATE. The columns of RETURNS TABLE are among the parameters."""
 
     kind: str
     or_replace: bool
@@ -68,6 +79,7 @@ class CreateRoutine(Frozen):
     result: WrittenType | None
     returns_set: bool
     options: Options
+    aggregate: AggregateOptions | None = None
 
 
 class AlterRoutine(Frozen):
@@ -244,10 +256,12 @@ def _statement(cursor: Cursor) -> Statement:
     or_replace = word == "create" and cursor.accept_words("OR", "REPLACE")
     if word == "comment":
         cursor.expect("ON")
-    kinds = {"create": (*KINDS[:2], "constraint"), "alter": (*KINDS, "table")}.get(word, KINDS)
+    kinds = {"create": (*KINDS[:3], "constraint"), "alter": (*KINDS, "table")}.get(word, KINDS)
     kind = _expect(cursor, *kinds, "trigger")
     if kind == "table":
         return _enable_triggers(cursor)
+    if (word, kind) == ("create", "aggregate"):
+        return _create_aggregate(cursor, or_replace)
     if word == "create":
         return _create_routine(cursor, kind, or_replace) if kind in KINDS else _create_trigger(cursor, kind, or_replace)
     if_exists = word == "drop" and cursor.accept_words("IF", "EXISTS")
@@ -326,12 +340,18 @@ def _parameter(cursor: Cursor) -> WrittenParameter:
     return WrittenParameter(name, type_, mode or "i", default)
 
 
-def _signature(cursor: Cursor) -> Signature:
+def _routine_name(cursor: Cursor) -> ast.TableName:
     if cursor.following.symbol == "(" and not cursor.at_name():  # such as `left`
         token = cursor.word("a function name")
-        name = ast.TableName(None, token.value, token.position)
-    else:
-        name = parse_table(cursor)
+        return ast.TableName(None, token.value, token.position)
+    return parse_table(cursor)
+
+
+def _signature(cursor: Cursor) -> Signature:
+    name = _routine_name(cursor)
+    if cursor.symbol == "(" and cursor.following.symbol == "*":  # an aggregate without arguments
+        _phrase(cursor, "( * )")
+        return Signature(name, ())
     return Signature(name, _in_parentheses(cursor, _parameter) if cursor.symbol == "(" else None)
 
 
@@ -452,6 +472,60 @@ def _alter_routine(cursor: Cursor, kind: str, signature: Signature) -> AlterRout
         raise cursor.error()
     cursor.accept("RESTRICT")
     return AlterRoutine(kind, signature, options)
+
+
+# --- aggregates -------------------------------------------------------------------------------------------------------
+
+_OLD_FORM: Final = re.compile(r'[^(]*\(\s*"?\w+"?\s*=')
+_ORDERED_SET: Final = re.compile(r"[^)]*\bORDER\s+BY\b", re.IGNORECASE)
+_TYPE_OPTIONS: Final = ("stype", "basetype", "mstype")
+_FUNCTION_OPTIONS: Final = ("sfunc", "finalfunc", "combinefunc", "msfunc", "minvfunc", "mfinalfunc")
+_OTHER_OPTIONS: Final = ("initcond", "minitcond", "parallel", "sspace", "msspace", "finalfunc_modify")
+
+
+def _create_aggregate(cursor: Cursor, or_replace: bool) -> CreateRoutine:
+    """`name (parameters) (option = value, ...)`. In the old form, the option BASETYPE replaces the parameters.
+
+    The options for parallel and moving aggregation only make PostgreSQL faster, and are ignored.
+    """
+    if cursor.continues_with(_ORDERED_SET):
+        raise cursor.unsupported("user-defined ordered-set aggregates are")
+    signature = Signature(_routine_name(cursor), None) if cursor.continues_with(_OLD_FORM) else _signature(cursor)
+    given = dict(_in_parentheses(cursor, _aggregate_option))
+    for needed in ("stype", "sfunc", *(("basetype",) if signature.parameters is None else ())):
+        if needed not in given:
+            raise InvalidFunctionDefinitionError(f"aggregate {needed} must be specified")
+    if signature.parameters is None:
+        base = given["basetype"]
+        is_any = isinstance(base, ast.TypeName) and base.name.lower() == "any"
+        signature = Signature(signature.name, () if is_any else (WrittenParameter("", base, "i"),))
+    if given.setdefault("parallel", "unsafe").lower() not in ("safe", "restricted", "unsafe"):
+        raise SqlSyntaxError('parameter "parallel" must be SAFE, RESTRICTED, or UNSAFE')
+    fields = {"language": "internal", "body": "aggregate_dummy", "volatility": "i"}
+    options = Options(fields | {"parallel": given["parallel"][0].lower()}, [])
+    extra = given.get("finalfunc_extra", False)
+    parts = AggregateOptions(given["sfunc"], given["stype"], given.get("initcond"), given.get("finalfunc"), extra)
+    return CreateRoutine("aggregate", or_replace, signature, None, False, options, parts)
+
+
+def _aggregate_option(cursor: Cursor) -> tuple[str, Any]:
+    token = cursor.word("an option")
+    name = token.value.removesuffix("1")  # sfunc1, stype1 and initcond1 are old spellings
+    if name in ("finalfunc_extra", "mfinalfunc_extra"):
+        return name, not cursor.accept("=") or _expect(cursor, "true", "false") == "true"
+    if name not in (*_TYPE_OPTIONS, *_FUNCTION_OPTIONS, *_OTHER_OPTIONS, "mfinalfunc_modify", "sortop"):
+        raise FeatureNotSupportedError(f'aggregate attribute "{name}" is not supported', position=token.position)
+    cursor.expect("=")
+    if name == "sortop":
+        if _accept(cursor, "operator"):
+            while cursor.advance().symbol not in (")", END):
+                pass
+            return name, None
+    elif name in _FUNCTION_OPTIONS:
+        return name, parse_table(cursor)
+    elif name in _TYPE_OPTIONS:
+        return name, ast.TypeName(cursor.advance().value, (), 0) if cursor.symbol == STRING else _type(cursor)
+    return name, "-" * cursor.accept("-") + cursor.advance().value
 
 
 # --- triggers ---------------------------------------------------------------------------------------------------------

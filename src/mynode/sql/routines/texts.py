@@ -8,7 +8,7 @@ from typing import Final
 
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import search_path
-from mynode.relation.routines import Parameter, Routine, Trigger
+from mynode.relation.routines import Aggregation, Parameter, Routine, Trigger
 from mynode.relation.schema import Table, View
 from mynode.sql.binding.definition_text import ExpressionPrinter, laid_out
 from mynode.sql.binding.names import shown
@@ -61,6 +61,8 @@ def result_text(routine: Routine, catalog: Catalog) -> str | None:
 def routine_definition(routine: Routine, catalog: Catalog) -> str:
     """The statement that creates the routine."""
     name, result = f"{quoted(routine.schema)}.{quoted(routine.name)}", result_text(routine, catalog)
+    if routine.aggregation is not None:
+        return _aggregate_definition(name, routine, routine.aggregation, catalog)
     options = [
         {"i": "IMMUTABLE", "s": "STABLE"}.get(routine.volatility),
         {"s": "PARALLEL SAFE", "r": "PARALLEL RESTRICTED"}.get(routine.parallel),
@@ -80,6 +82,18 @@ def routine_definition(routine: Routine, catalog: Catalog) -> str:
         f"AS {tag}{routine.body}{tag}",
     ]
     return "".join(f"{line}\n" for line in lines if line)
+
+
+def _aggregate_definition(name: str, routine: Routine, parts: Aggregation, catalog: Catalog) -> str:
+    def function(each: int | str) -> str:
+        return quoted(each) if isinstance(each, str) else name_text(catalog.routines[each])
+
+    options = [f"SFUNC = {function(parts.transition)}", f"STYPE = {type_text(parts.state, catalog)}"]
+    options += [] if parts.initial is None else [f"INITCOND = {string_literal(parts.initial)}"]
+    options += [] if parts.final is None else [f"FINALFUNC = {function(parts.final)}"]
+    options += ["FINALFUNC_EXTRA"] * parts.final_takes_arguments
+    parameters = parameters_text(routine, catalog, with_defaults=False) or "*"
+    return f"CREATE OR REPLACE AGGREGATE {name}({parameters}) ({', '.join(options)})\n"
 
 
 def trigger_definition(trigger: Trigger, relation: Table | View, catalog: Catalog, *, pretty: bool) -> str:

@@ -39,7 +39,9 @@ def foreign_keys(
 
 def parent_of(table: Table, constraint: ast.ForeignKey, tables: TableNames) -> Table:
     """The table to which a foreign key of `table` refers: another one, or `table` itself."""
-    if tables.key(constraint.table) == table.key:
+    named = tables.key(constraint.table, lambda key: key == table.key or key in tables.catalog.tables)
+    is_first_on_path = is_temporary(table.schema) and constraint.table.schema is None  # Its schema may not exist yet.
+    if named == table.key or (is_first_on_path and constraint.table.name == table.name):
         return table
     parent = tables.find(constraint.table)
     tables.need(REFERENCES, parent)

@@ -14,7 +14,6 @@ from typing import Final
 
 from mynode.base.sql_errors import (
     DependentObjectsError,
-    DuplicateColumnError,
     DuplicateObjectError,
     FeatureNotSupportedError,
     InvalidNameError,
@@ -26,10 +25,10 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import OWNERSHIP, USAGE
-from mynode.relation.schema import Check, Column, Schema, Table, UserType, View, ViewColumn
+from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.dependencies import Kind, Name, renamed
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, renamed
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
@@ -37,6 +36,7 @@ from mynode.sql.binding.stored_expressions import bind_default, domain_rules
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression
 from mynode.sql.schema.alter_table import plan_alter_table
+from mynode.sql.schema.composites import attribute, changed_attributes, reshaped, with_attributes
 from mynode.sql.schema.defining import for_storing
 from mynode.sql.schema.indexes import change_expressions
 from mynode.sql.schema.views import still_needed
@@ -60,20 +60,9 @@ def create_type(
     elif isinstance(statement, ast.CreateComposite):
         if tables.is_taken(schema.name, name):
             raise DuplicateObjectError(f'type "{name}" already exists', position=statement.name.position)
-        attributes = tuple(ViewColumn(each.name, resolve_column_type(type_)) for each, type_ in statement.attributes)
-        if len({each.name for each in attributes}) < len(attributes):
-            raise DuplicateColumnError(
-                f'type "{name}" has an attribute name more than once', position=statement.position
-            )
-        for _, written in statement.attributes:
-            if domain_named(written) is not None:
-                raise FeatureNotSupportedError(
-                    "domains in composite types are not supported",
-                    position=written.position,
-                    hint="Use the domain's underlying type.",
-                )
-        fields = tuple((each.name, each.type.base) for each in attributes)
-        tag, new = "CREATE TYPE", UserType(name, composite_type(name, 0, 0, fields), attributes=attributes)
+        draft = UserType(name, composite_type(name, 0, 0, ()))
+        attributes = [attribute(each.name, type_) for each, type_ in statement.attributes]
+        tag, new = "CREATE TYPE", with_attributes(draft, attributes)
     else:
         base, type_ = domain_named(statement.type), resolve_column_type(statement.type)
         if base is not None and len(base.lineage()) >= _DEEPEST_DOMAIN:
@@ -123,7 +112,7 @@ def _with_check(domain: UserType, check: ast.Check) -> UserType:
     names = (f"{domain.name}_check{number or ''}" for number in count())
     ids = ColumnIds()
     text = for_storing(check.condition, lambda node: check_condition(domain_scope(domain, ids), node, ids))
-    new = Check(check.name or next(name for name in names if name not in taken), text)
+    new = Check(check.name or next(name for name in names if name not in taken), text, not_valid=check.not_valid)
     return replace(domain, checks=tuple(sorted((*domain.checks, new), key=lambda each: each.name)))
 
 
@@ -152,8 +141,14 @@ def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes
     schema, old = find_type(statement.name, tables, only_domain=statement.kind == "domain")
     if isinstance(action, ast.RenameTable):
         _check_free(action.new_name.name, schema, action.position)
-    change = _Change(schema.name, old, _altered(old, action, tables))
-    schemas = [replace(each, types=tuple(map(change.user_type, each.types))) for each in catalog.schemas.values()]
+    home = schema
+    if isinstance(action, ast.SetSchema):
+        home = catalog.schemas[tables.schema_for(ast.TableName(action.schema.name, old.name, action.position))]
+        if home != schema:
+            _check_free(old.name, home, action.position)
+    change = _Change(schema.name, old, _altered(old, action, tables), home.name)
+    _refuse_in_use(old, action, _Change.finding(schema.name, old), catalog)
+    schemas = [change.schema(each) for each in catalog.schemas.values()]
     views = tuple(new for view in catalog.views.values() if (new := change.view(view)) != view)
     if isinstance(action, ast.RenameLabel):
         _refuse_label_in_texts(action.old, _Change.finding(schema.name, old), catalog)
@@ -162,7 +157,7 @@ def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes
         tuple(each for each in schemas if each != catalog.schemas[each.name]),
         views,
         tuple(
-            _alteration(table, changed, action)
+            _alteration(table, changed, old.oid, action)
             for table in catalog.tables.values()
             if (changed := change.table(table)) != table
         ),
@@ -174,6 +169,12 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
         case ast.RenameTable():
             renamed = replace(old, name=action.new_name.name)
             return renamed if old.is_domain else _with_labels(renamed, old.type.labels)
+        case ast.SetSchema():
+            return old
+        case ast.ChangeAttributes():
+            return changed_attributes(old, action, tables)
+        case ast.RenameConstraint() | ast.ValidateConstraint():
+            return _with_changed_check(old, action)
         case ast.SetDefault():
             return _with_default(old, action.default)
         case ast.SetNotNull():
@@ -203,11 +204,62 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
     return _with_labels(old, tuple(labels))
 
 
+def _with_changed_check(domain: UserType, action: ast.RenameConstraint | ast.ValidateConstraint) -> UserType:
+    checks = {check.name: check for check in domain.checks}
+    old = checks.pop(action.constraint.name, None)
+    if old is None:
+        message = f'constraint "{action.constraint.name}" of domain "{domain.name}" does not exist'
+        raise UndefinedObjectError(message, position=action.position)
+    new = (
+        replace(old, name=action.new_name.name)
+        if isinstance(action, ast.RenameConstraint)
+        else replace(old, not_valid=False)
+    )
+    if new.name in checks:
+        raise DuplicateObjectError(f'constraint "{new.name}" for domain "{domain.name}" already exists')
+    return replace(domain, checks=tuple(sorted((*checks.values(), new), key=lambda each: each.name)))
+
+
+def _is_stricter(action: ast.TypeAlteration) -> bool:
+    """Whether the stored values of a domain must be checked."""
+    match action:
+        case ast.Check():
+            return not action.not_valid
+        case ast.SetNotNull():
+            return action.not_null
+    return isinstance(action, ast.ValidateConstraint)
+
+
+def _refuse_in_use(old: UserType, action: ast.TypeAlteration, finding: _Change, catalog: Catalog) -> None:
+    """Refuse a change that stored values or definitions could not follow."""
+    changes = action.actions if isinstance(action, ast.ChangeAttributes) else ()
+    if _is_stricter(action) or any(isinstance(each, ast.SetType) for each in changes):
+        holders = {each.oid for _, each in _dependent_types(finding, catalog) if each.attributes}
+        for table in catalog.tables.values():
+            for column in table.columns:
+                if (column.type.element or column.type).oid in holders:
+                    raise FeatureNotSupportedError(
+                        f'cannot alter type "{old.name}" because column "{table.name}.{column.name}" uses it'
+                    )
+    names = {each.column.name for each in changes if not isinstance(each, ast.AddColumn)}
+    for definition in definitions(catalog) if names else ():
+        tokens = list(tokenize(definition.text))
+        for before, dot, name in zip(tokens, tokens[1:], tokens[2:], strict=False):
+            if (
+                (before.symbol, dot.symbol) == (")", ".")
+                and name.value in names
+                and finding.is_used_by(definition, catalog)
+            ):
+                what = f"column {name.value} of composite type {old.name}"
+                raise still_needed(what, [f"{definition} depends on {what}"], "Drop that first.")
+
+
 class _Change:
     """Replaces a type of a schema by its new version, wherever the catalog has a copy of it or names it."""
 
-    def __init__(self, schema: str, old: UserType, new: UserType) -> None:
+    def __init__(self, schema: str, old: UserType, new: UserType, new_schema: str) -> None:
         self._schema = schema
+        self._new_schema = new_schema
         self._old = old
         self._new = new
 
@@ -215,7 +267,7 @@ class _Change:
     def finding(cls, schema: str, old: UserType) -> _Change:
         """A trial rename, used to find what depends on the type: exactly those objects change."""
         new = replace(old, name=f"{old.name}'")
-        return cls(schema, old, new if old.is_domain else _with_labels(new, old.type.labels))
+        return cls(schema, old, new if old.is_domain else _with_labels(new, old.type.labels), schema)
 
     def type(self, type_: SqlType) -> SqlType:
         old, new = self._old.type, self._new.type
@@ -226,16 +278,34 @@ class _Change:
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_
 
     def text(self, text: str) -> str:
-        if self._old.name == self._new.name:
-            return text
-        old, new = (Name(Kind.TYPE, self._schema, type_.name) for type_ in (self._old, self._new))
-        return renamed(text, {old: new}.get)
+        old, new = Name(Kind.TYPE, self._schema, self._old.name), Name(Kind.TYPE, self._new_schema, self._new.name)
+        return text if old == new else renamed(text, {old: new}.get)
+
+    def schema(self, schema: Schema) -> Schema:
+        types = list(schema.types)
+        if self._new_schema != self._schema:
+            types = [each for each in types if each != self._old] + [self._old] * (schema.name == self._new_schema)
+        return replace(schema, types=tuple(map(self.user_type, types)))
+
+    def is_used_by(self, definition: Definition, catalog: Catalog) -> bool:
+        """Whether the owner of a definition has values of the type, or reads a table that has."""
+        match definition.owner:
+            case Table() as table:
+                return self.table(table) != table
+            case View() as view:
+                tables = [key for key, table in catalog.tables.items() if self.table(table) != table]
+                return self.view(view) != view or view in catalog.views_on(tables)
+            case domain:
+                return self.user_type(domain) != domain
 
     def user_type(self, type_: UserType) -> UserType:
         type_ = self._new if type_.oid == self._old.oid else type_
         checks = tuple(replace(check, condition=self.text(check.condition)) for check in type_.checks)
         base, default = (type_.base and self.user_type(type_.base), type_.default and self.text(type_.default))
-        attributes = tuple(replace(each, type=self.type(each.type)) for each in type_.attributes)
+        attributes = tuple(
+            replace(each, type=self.type(each.type), domain=each.domain and self.user_type(each.domain))
+            for each in type_.attributes
+        )
         return replace(
             type_, attributes=attributes, type=self.type(type_.type), default=default, checks=checks, base=base
         )
@@ -256,7 +326,7 @@ def _with_texts(table: Table, change: Callable[[str], str]) -> Table:
     return change_expressions(replace(table, columns=columns), change)
 
 
-def _alteration(before: Table, table: Table, action: ast.TypeAlteration) -> plan.AlterTable:
+def _alteration(before: Table, table: Table, altered_oid: int, action: ast.TypeAlteration) -> plan.AlterTable:
     ids, rewrite = ColumnIds(), None
     row = ids.of_table(before, before.name)
     if isinstance(action, ast.RenameLabel):
@@ -273,8 +343,12 @@ def _alteration(before: Table, table: Table, action: ast.TypeAlteration) -> plan
                 default = new.default and new.default.replace(_literal(action.old), _literal(action.new))
                 columns[ordinal] = replace(new, default=default)
         table, rewrite = replace(table, columns=tuple(columns)), plan.Rewrite(row, tuple(values), ())
-    is_stricter = isinstance(action, ast.Check) or (isinstance(action, ast.SetNotNull) and action.not_null)
-    rules = plan.RowRules(table, row, (), tuple(domain_rules(table, row, ids)) if is_stricter else ())
+    elif isinstance(action, ast.ChangeAttributes):
+        pairs = zip(map(ColumnValue, row), table.columns, strict=True)
+        rewrite = plan.Rewrite(
+            row, tuple(reshaped(value, column.type, altered_oid, action) for value, column in pairs), ()
+        )
+    rules = plan.RowRules(table, row, (), tuple(domain_rules(table, row, ids)) if _is_stricter(action) else ())
     altered = plan.Alteration(table, (), (), (), (), rules, (), (), (), (), rewrite, is_alone=False)
     return plan.AlterTable(before, before.key, altered)
 

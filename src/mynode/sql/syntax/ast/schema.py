@@ -405,7 +405,25 @@ class SetSchema(Located):
     position: int
 
 
-TypeAlteration: TypeAlias = AddLabel | RenameLabel | RenameTable | SetDefault | SetNotNull | Check | DropConstraint
+class ChangeAttributes(Frozen):
+    """`{ADD | DROP | ALTER} ATTRIBUTE ..., ...` or `RENAME ATTRIBUTE ...`, written like the actions on columns."""
+
+    actions: tuple[AddColumn | DropColumn | SetType | RenameColumn, ...]
+
+
+TypeAlteration: TypeAlias = (
+    AddLabel
+    | RenameLabel
+    | RenameTable
+    | SetSchema
+    | SetDefault
+    | SetNotNull
+    | Check
+    | DropConstraint
+    | RenameConstraint
+    | ValidateConstraint
+    | ChangeAttributes
+)
 
 TableAlteration: TypeAlias = (
     AddColumn

@@ -18,7 +18,7 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
     position = cursor.advance().position
     cursor.expect("ON")
     kind = _COMMENTED.get(cursor.token.value.upper())
-    if cursor.token.value in ("function", "procedure", "routine", "trigger"):
+    if cursor.token.value in ("function", "procedure", "aggregate", "routine", "trigger"):
         raise AboutRoutines
     if kind is None:
         raise cursor.unsupported(f"COMMENT ON {cursor.token.text.upper()} is")

@@ -13,7 +13,6 @@ from mynode.sql.syntax.parser.cursor import Cursor
 _FUNCTION: Final = "Use a function."
 
 REFUSED: Final = {
-    "CREATE AGGREGATE": ("user-defined aggregates are", "Use array_agg, and compute the result from the array."),
     "CREATE OPERATOR": ("user-defined operators are", _FUNCTION),
     "CREATE CAST": ("user-defined casts are", _FUNCTION),
     "CREATE EVENT": ("event triggers are", "Run the statements in your migrations."),
@@ -51,7 +50,11 @@ After CREATE, ALTER and DROP, the second word counts, and CREATE stands for all 
 
 
 _OF_ROUTINES: Final = frozenset(
-    ("CALL", "DO", "CREATE FUNCTION", "CREATE PROCEDURE", "CREATE ROUTINE", "CREATE TRIGGER", "CREATE CONSTRAINT")
+    (
+        "CALL",
+        "DO",
+        *(f"CREATE {word}" for word in ("FUNCTION", "PROCEDURE", "AGGREGATE", "ROUTINE", "TRIGGER", "CONSTRAINT")),
+    )
 )
 _BUILT_IN_EXTENSION: Final = re.compile(r'EXTENSION\s+IF\s+NOT\s+EXISTS\s+"?plpgsql\b', re.IGNORECASE)
 

@@ -54,14 +54,59 @@ def parse_alter_type(cursor: Cursor, position: int) -> ast.AlterType | ast.Chang
     if cursor.symbol == "RENAME" and cursor.following.symbol == "TO":
         cursor.accept_words("RENAME", "TO")
         action = ast.RenameTable(parse_column(cursor), position)
+    elif cursor.symbol == "SET" and cursor.following.value == "schema":
+        cursor.advance()
+        cursor.advance()
+        action = ast.SetSchema(parse_column(cursor), position)
+    elif kind == "type" and cursor.following.value == "attribute":
+        actions = [_parse_attribute_change(cursor, position)]
+        while cursor.accept(","):
+            actions.append(_parse_attribute_change(cursor, position))
+        action = ast.ChangeAttributes(tuple(actions))
     else:
         action = _parse_label_change(cursor) if kind == "type" else _parse_domain_change(cursor, position)
     return ast.AlterType(kind, name, action, position)
 
 
+def _parse_attribute_change(
+    cursor: Cursor, position: int
+) -> ast.AddColumn | ast.DropColumn | ast.SetType | ast.RenameColumn:
+    """`{ADD | DROP | ALTER | RENAME} ATTRIBUTE ... [CASCADE | RESTRICT]`."""
+    word = cursor.expect_word("ADD", "DROP", "ALTER", "RENAME")
+    cursor.expect_word("ATTRIBUTE")
+    if_exists = word == "DROP" and cursor.accept_words("IF", "EXISTS")
+    name = parse_column(cursor)
+    if word == "DROP":
+        return ast.DropColumn(name, if_exists, parse_cascade(cursor), position)
+    if word == "RENAME":
+        cursor.expect("TO")
+        new_name = parse_column(cursor)
+        parse_cascade(cursor)
+        return ast.RenameColumn(name, new_name, position)
+    if word == "ALTER":
+        if cursor.accept("SET"):
+            cursor.expect_word("DATA")
+        cursor.expect_word("TYPE")
+    type_ = parse_type(cursor)
+    if cursor.accept("COLLATE"):
+        parse_collation(cursor)
+    parse_cascade(cursor)
+    if word == "ALTER":
+        return ast.SetType(name, type_, None, position)
+    return ast.AddColumn(ast.ColumnDefinition(name.name, type_, False, None, None, None, position), (), False, position)
+
+
 def _parse_domain_change(cursor: Cursor, position: int) -> ast.TypeAlteration:
     """`{SET | DROP} {DEFAULT ... | NOT NULL}`, `ADD [CONSTRAINT name] CHECK (...)` or `DROP CONSTRAINT ...`."""
     value, is_set = ast.Identifier("value", position), cursor.symbol == "SET"
+    if cursor.accept_words("RENAME", "CONSTRAINT"):
+        old = parse_column(cursor)
+        cursor.expect("TO")
+        return ast.RenameConstraint(old, parse_column(cursor), position)
+    if cursor.token.value == "validate":
+        cursor.advance()
+        cursor.expect("CONSTRAINT")
+        return ast.ValidateConstraint(parse_column(cursor), position)
     if cursor.accept("ADD"):
         check = parse_table_constraint(cursor)
         if isinstance(check, ast.Check):
@@ -113,6 +158,8 @@ def parse_create_domain(cursor: Cursor, position: int) -> ast.CreateDomain:
             not_null = True
         elif cursor.accept("DEFAULT"):
             default = parse_stored_expression(cursor)
+        elif cursor.accept("COLLATE"):
+            parse_collation(cursor)
         elif not cursor.accept("NULL"):
             return ast.CreateDomain(name, type_, default, not_null, tuple(checks), position)
 

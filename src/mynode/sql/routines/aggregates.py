@@ -1,0 +1,200 @@
+"""User-defined aggregates. An aggregate is a routine without a body: two other functions do its work.
+
+    CREATE AGGREGATE product(numeric) (SFUNC = numeric_mul, STYPE = numeric, INITCOND = '1')
+
+The executor treats it like a built-in aggregate. Each row's arguments travel as one row value, the transition function
+folds them into the state, and the final function is an ordinary call around the result (`Aggregate.then`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import DatatypeMismatchError, InvalidFunctionDefinitionError, UndefinedFunctionError
+from mynode.relation.catalog import Catalog
+from mynode.relation.routines import Aggregation, Routine, TypeReference
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.names import current_catalog
+from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.execution.compiler import Compiler, RowsFunction
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.registry import is_aggregate
+from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.routines import syntax
+from mynode.sql.routines.data_types import (
+    ANY_ARRAYS,
+    ANY_ELEMENT,
+    POLYMORPHIC,
+    reference_to,
+    referenced_type,
+    type_text,
+)
+from mynode.sql.routines.resolution import Choice, arguments_of, chosen, named
+from mynode.sql.syntax import ast
+from mynode.values.records import Record
+from mynode.values.text import parse_text
+from mynode.values.types import ANY_ARRAY, INET, SqlType, Value, array_of
+
+_NO_VALUE: Final = ()
+"""The state before the first row, without INITCOND. Other states are tuples of one value."""
+_STAND_IN: Final = INET
+"""Stands for `anyelement` while a definition is checked. Only a polymorphic function is likely to accept it."""
+
+
+def names_aggregate(node: ast.FunctionCall) -> bool:
+    """Whether a user-defined aggregate is among the candidates for the call."""
+    return any(each.aggregation is not None for each in named(node.schema, node.name, current_catalog()))
+
+
+def bind_aggregate(
+    node: ast.FunctionCall, arguments: Sequence[Expression], calls: TypedCalls
+) -> tuple[Aggregate, Sequence[Expression]] | None:
+    """The aggregate and its converted arguments; None if the call is for a built-in one. Raises `SqlError`."""
+    catalog, given = current_catalog(), [argument.type for argument in arguments]
+    has_namesake = node.schema is None and is_aggregate(node.name)  # such as max(uuid)
+    try:
+        choice = chosen(node, given, catalog, "aggregate") or unreachable("none is built in")
+    except UndefinedFunctionError:
+        if has_namesake:
+            return None
+        raise
+    if has_namesake and [choice.wanted(ordinal) for ordinal in choice.ordinals] != given:
+        return None
+    values = arguments_of(choice, node, arguments, calls, catalog)
+    CALLED.get([]).append((choice.routine, node))
+    if (notes := current_notes()) is not None:
+        notes.routines[id(node)] = choice.routine
+    key = (Aggregate, choice.routine.id, *[each.type for each in choice.types])
+    return catalog.derived.setdefault(key, _aggregate(choice, catalog)), values  # Equal calls must be equal in plans.
+
+
+def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
+    routine = choice.routine
+    parts = routine.aggregation or unreachable("an aggregate was chosen")
+    inputs = [each.type for each in choice.types]
+    state = _actual(parts.state, choice.element, catalog)
+    transition = _Step(_name(parts.transition, catalog), [state, *inputs])
+    is_strict, advance = transition.function.strict, transition.compiled()
+
+    def step(context: ExecutionContext, held: tuple[Value, ...], rows: Sequence[Record]) -> tuple[Value, ...]:
+        for row in rows:
+            pause_if_due()
+            if is_strict and None in row.values:
+                continue
+            if held or not is_strict:
+                held = advance(((held[0] if held else None, *row.values),), context)[0]
+            else:
+                held = row.values[:1]
+        return held
+
+    then = None
+    if parts.final is not None:
+        extra = inputs if parts.final_takes_arguments else []
+        final = _Step(_name(parts.final, catalog), [state, *extra])
+        finish, nulls = final.compiled(), (None,) * len(extra)
+        then = Function(
+            routine.name,
+            (state,),
+            final.call.type,
+            lambda context, value: finish(((value, *nulls),), context)[0][0],
+            strict=False,
+            nullable=True,
+            takes_context=True,
+        )
+    return Aggregate(
+        f"{routine.schema}.{routine.name}",  # The optimizer knows built-in aggregates by their names.
+        None,
+        state,
+        _NO_VALUE if parts.initial is None else (parse_text(parts.initial, state),),
+        step,
+        lambda held: held[0] if held else None,
+        nullable=True,
+        keeps_values=True,
+        takes_context=True,
+        then=then,
+    )
+
+
+class _Step:
+    """The call of a transition function or a final function for arguments of these types. Raises `SqlError`."""
+
+    def __init__(self, name: ast.TableName, types: Sequence[SqlType]) -> None:
+        ids = ColumnIds()
+        self._columns = tuple(ids.column(f"a{ordinal}", type_, nullable=True) for ordinal, type_ in enumerate(types))
+        arguments = tuple(ast.ColumnReference(None, column.name, 0) for column in self._columns)
+        schema = None if name.schema == "pg_catalog" else name.schema
+        node = ast.FunctionCall(name.name, arguments, False, False, None, (), 0, schema=schema)
+        call = Binder(Scope((Source("", self._columns),)), ParameterTypes({}), ids, "aggregates").bind(node)
+        if not isinstance(call, Call):
+            raise InvalidFunctionDefinitionError(f"{name} cannot be a part of an aggregate")
+        self.call, self.function = call, call.function
+
+    def compiled(self) -> RowsFunction:
+        return Compiler(self._columns).rows(None, (self.call,))
+
+    @property
+    def reference(self) -> int | str:
+        return self.function.name if self.function.routine is None else self.function.routine.id
+
+
+def _name(function: int | str, catalog: Catalog) -> ast.TableName:
+    if isinstance(function, str):
+        return ast.TableName(None, function, 0)
+    return ast.TableName(catalog.routines[function].schema, catalog.routines[function].name, 0)
+
+
+def _actual(reference: TypeReference, element: SqlType | None, catalog: Catalog) -> SqlType:
+    """The type for a call in which the polymorphic types stand for `element`."""
+    if reference not in POLYMORPHIC:
+        return referenced_type(reference, catalog).type
+    found = element and (array_of(element) if reference in ANY_ARRAYS else element)
+    if found is None:
+        raise DatatypeMismatchError("could not determine polymorphic type because input has type unknown")
+    return found
+
+
+# --- CREATE AGGREGATE -------------------------------------------------------------------------------------------------
+
+
+def defined(draft: Routine, written: syntax.AggregateOptions, catalog: Catalog) -> Routine:
+    """The aggregate with its functions and its result type. Raises `SqlError` if they do not fit together."""
+    state = reference_to(written.state, catalog)
+    if state in POLYMORPHIC and not any(each in POLYMORPHIC for each in draft.signature):
+        detail = "An aggregate with a polymorphic state needs at least one polymorphic input."
+        raise InvalidFunctionDefinitionError("cannot determine transition data type", detail=detail)
+    held, *inputs = (_actual(each, _STAND_IN, catalog) for each in (state, *draft.signature))
+    transition = _Step(written.transition, [held, *inputs])
+    if transition.call.type != held:
+        raise DatatypeMismatchError(
+            f"return type of transition function {written.transition} is not {type_text(state, catalog)}"
+        )
+    if written.initial is None and transition.function.strict and inputs[:1] != [held]:
+        raise InvalidFunctionDefinitionError(
+            "must not omit initial value when transition function is strict "
+            "and transition type is not compatible with input type"
+        )
+    if written.initial is not None and state not in POLYMORPHIC:
+        parse_text(written.initial, held)
+    final = written.final and _Step(written.final, [held, *(inputs if written.final_takes_arguments else ())])
+    parts = Aggregation(
+        transition.reference, state, written.initial, final and final.reference, written.final_takes_arguments
+    )
+    return replace(draft, result=state if final is None else _result(final, draft), aggregation=parts)
+
+
+def _result(final: _Step, draft: Routine) -> TypeReference:
+    type_, routine = final.call.type, final.function.routine
+    if routine is not None and routine.result not in POLYMORPHIC:
+        return routine.result
+    if (type_.element or type_) is _STAND_IN and any(each in POLYMORPHIC for each in draft.signature):
+        return ANY_ELEMENT if type_.element is None else ANY_ARRAY.oid
+    return type_.oid
