@@ -1,135 +1,214 @@
-"""Compares PostgreSQL's clients with MyNode's own, on the tables of pgbench. Needs pgbench.
+"""Five MyNode nodes against PostgreSQL with four standbys, under pgbench and sysbench. Prints a table in Markdown.
 
-python benches/postgres.py [NODES] [SECONDS]
+PostgreSQL commits when two standbys have the transaction on disk (`ANY 2 (*)`), which is MyNode's quorum. Both run at
+their default isolation level, and take turns in each round; a figure is the median of the rounds. The programs come
+from Debian's packages postgresql and sysbench. Workloads whose program is missing are left out.
 """
 
-# ruff: noqa: T201
 from __future__ import annotations
 
-import asyncio
+import argparse
+import os
 import re
+import shutil
+import signal
+import subprocess
 import sys
-import timeit
-from collections.abc import Awaitable, Callable
-from functools import partial
+import tempfile
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from html import escape
 from pathlib import Path
-from random import randint
-from tempfile import TemporaryDirectory
-from time import perf_counter
+from statistics import median
 from typing import Final
+from urllib.request import urlopen
 
-import asyncpg
-import psycopg
-import trio
-
-import mynode.trio
-from mynode.postgres import formats, replies
-from mynode.postgres.requests import RequestReader
-from mynode.testing.cluster import real_cluster
-from mynode.values.types import INTEGER
-
-NODES: Final = int(sys.argv[1]) if sys.argv[1:] else 3
-SECONDS: Final = int(sys.argv[2]) if sys.argv[2:] else 5
-ACCOUNTS: Final = 100_000
-PIPELINE: Final = 64
-SELECT: Final = "SELECT abalance FROM pgbench_accounts WHERE aid = $1"
+SOURCE: Final = Path(__file__).resolve().parent.parent / "src"
+POSTGRESQL: Final = "PostgreSQL"
+MYNODE: Final = "MyNode"
+WORKLOADS: Final = (
+    *("select-only:1", "select-only:16", "simple-update:1", "simple-update:16", "tpcb-like:16"),
+    *("oltp_insert:64", "oltp_read_only:16", "oltp_read_write:16"),
+)
+SYSBENCH_ROWS: Final = 50_000
+_POSTGRES_USER: Final = "postgres" if os.geteuid() == 0 else None
+"""PostgreSQL refuses to run as root."""
 
 
-def codec_us() -> float:
-    """The time to decode Bind, Execute and Sync with one parameter, and to encode one row and its command tag."""
-    bind = replies.message(b"B", b"\0s\0" + bytes.fromhex("0000 0001 00000002") + b"42\0\0")
-    data, reader = bind + replies.message(b"E", bytes(5)) + replies.message(b"S", b""), RequestReader()
+@dataclass(frozen=True)
+class Target:
+    """Where clients connect. The user and the database have the same `name`."""
 
-    def request() -> None:
-        reader.feed(data)
-        list(reader.requests())
-        replies.row([formats.text_of(formats.decoder(INTEGER, 0)(b"42"))])
-        replies.command_complete("SELECT 1")
+    port: int
+    name: str
+    options: str = ""
 
-    return min(timeit.repeat(request, number=1_000)) * 1_000
+    def run(self, *command: str) -> str:
+        """The output of a client of libpq."""
+        variables = {"PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": self.name, "PGOPTIONS": self.options}
+        return _run(*command, env=os.environ | variables)
 
+    def sysbench(self, test: str, *arguments: str, rows: int = SYSBENCH_ROWS) -> str:
+        place = f"--pgsql-host=127.0.0.1 --pgsql-port={self.port} --pgsql-user={self.name} --pgsql-db={self.name}"
+        options = f"--db-driver=pgsql --table-size={rows} --rand-type=uniform {place}"
+        return self.run("sysbench", test, *options.split(), *arguments)
 
-async def read(session: mynode.trio.Session) -> None:
-    await session.execute(SELECT, (randint(1, ACCOUNTS),))
+    def load(self, programs: set[str]) -> None:
+        if "pgbench" in programs:
+            self.run("pgbench", "--initialize", "--init-steps=dtpgv")
+        if "sysbench" in programs:
+            self.sysbench("oltp_read_write", "prepare")
 
-
-async def read_together(sessions: list[mynode.trio.Session]) -> None:
-    """Like a pipeline, this sends all queries and then waits for all results."""
-    async with trio.open_nursery() as nursery:
-        for session in sessions:
-            nursery.start_soon(read, session)
-
-
-async def deposit(session: mynode.trio.Session) -> None:
-    """Does what the standard transaction of pgbench does."""
-    keys, amount = {"accounts": randint(1, ACCOUNTS), "tellers": randint(1, 10), "branches": 1}, randint(-5_000, 5_000)
-    for table, key in keys.items():
-        balance = f"{table[0]}balance"
-        await session.execute(
-            f"UPDATE pgbench_{table} SET {balance} = {balance} + ? WHERE {table[0]}id = ?", (amount, key)
-        )
-        if table == "accounts":
-            await session.execute(SELECT, (key,))
-    history = "INSERT INTO pgbench_history (aid, tid, bid, delta, mtime) VALUES (?, ?, ?, ?, now())"
-    await session.execute(history, (*keys.values(), amount))
+    def rate(self, workload: str, seconds: int) -> float:
+        """Transactions a second. Those that lose a conflict are run again, and count once."""
+        name, clients = workload.split(":")
+        if program_of(workload) == "pgbench":
+            options = f"--no-vacuum --protocol=prepared --max-tries=0 --builtin={name} --client={clients}"
+            return float(re.findall(r"tps = (\S+)", self.run("pgbench", *options.split(), f"--time={seconds}"))[0])
+        output = self.sysbench(name, f"--threads={clients}", f"--time={seconds}", "run")
+        return float(re.findall(r"transactions: +\d+ +\((\S+) per sec", output)[0])
 
 
-async def rate(works: list[Callable[[], Awaitable[object]]]) -> float:
-    """Calls per second, with one task for each function."""
-    calls, start = 0, perf_counter()
-
-    async def repeat(work: Callable[[], Awaitable[object]]) -> None:
-        nonlocal calls
-        while perf_counter() < start + SECONDS:
-            await work()
-            calls += 1
-
-    async with trio.open_nursery() as nursery:
-        for work in works:
-            nursery.start_soon(repeat, work)
-    return calls / (perf_counter() - start)
+def program_of(workload: str) -> str:
+    return "sysbench" if workload.startswith("oltp") else "pgbench"
 
 
-async def pgbench(url: str, script: str, clients: int) -> float:
-    options = f"--no-vacuum --protocol=prepared --max-tries=0 --builtin={script} --client={clients} --time={SECONDS}"
-    done = await trio.run_process(["pgbench", *options.split(), url], capture_stdout=True)
-    return float(re.findall(rb"tps = (\S+)", done.stdout)[0])
+def _run(*command: str, env: Mapping[str, str] | None = None, user: str | None = None) -> str:
+    done = subprocess.run(command, env=env, user=user, cwd="/", capture_output=True, text=True, check=False)
+    if done.returncode:
+        sys.exit(f"{' '.join(command)} failed:\n{done.stdout}{done.stderr}")
+    return done.stdout
 
 
-async def pipelines(url: str) -> None:
-    first, second = await asyncpg.connect(url), await psycopg.AsyncConnection.connect(url, autocommit=True)
-    for name, send in (
-        ("asyncpg", partial(first.fetchmany, SELECT)),
-        ("psycopg", partial(second.cursor().executemany, SELECT.replace("$1", "%s"), returning=True)),
-    ):
-        reads, start = 0, perf_counter()
-        while perf_counter() < start + SECONDS:
-            await send([(randint(1, ACCOUNTS),) for _ in range(PIPELINE)])
-            reads += PIPELINE
-        print(f"{name}, pipelines of {PIPELINE}: {reads / (perf_counter() - start):,.0f} reads/s")
-    await first.close()
-    await second.close()
+@contextmanager
+def _process(*command: str, env: Mapping[str, str] | None = None, user: str | None = None) -> Iterator[int]:
+    quiet = subprocess.DEVNULL
+    with subprocess.Popen(command, env=env, user=user, cwd="/", stdout=quiet, stderr=quiet) as process:
+        try:
+            yield process.pid
+        finally:
+            process.send_signal(signal.SIGINT)
 
 
-async def main(directory: Path) -> None:
-    print(f"codec: {codec_us():.1f} µs per request")
-    async with real_cluster(directory, nodes=NODES) as cluster:
-        address = cluster.plan.members[await cluster.wait_for_leader()]
-        url = f"postgresql://mynode@{address}/mynode"
-        await trio.run_process(["pgbench", "--initialize", "--init-steps=tpg", url], capture_stderr=True)
-        await trio.to_thread.run_sync(asyncio.run, pipelines(url))
-        async with mynode.trio.connect(str(address)) as client:
-            burst = partial(read_together, [client.session() for _ in range(PIPELINE)])
-            print(f"own client, bursts of {PIPELINE}: {PIPELINE * await rate([burst]):,.0f} reads/s")
-            for clients in (1, 16, 64):
-                for script, works in (
-                    ("select-only", [partial(read, client.session()) for _ in range(clients)]),
-                    ("tpcb-like", [partial(client.in_transaction, deposit)] * clients),
-                ):
-                    own, other = await rate(list(works)), await pgbench(url, script, clients)
-                    print(f"{script}, {clients} clients: pgbench {other:,.0f}/s, own {own:,.0f}/s = {other / own:.2f}")
+def _attempts(what: str) -> Iterator[None]:
+    for _ in range(300):
+        yield
+        time.sleep(0.2)
+    sys.exit(f"{what} did not start; is its port in use?")
+
+
+@contextmanager
+def postgresql(port: int, standbys: int = 4) -> Iterator[tuple[Target, int]]:
+    """The primary, and its process id."""
+    programs, user = Path(_run("pg_config", "--bindir").strip()), _POSTGRES_USER
+    with tempfile.TemporaryDirectory() as directory, ExitStack() as servers:
+        if user is not None:
+            shutil.chown(directory, user)
+
+        def start(number: int) -> int:
+            quorum = ["-c", "synchronous_standby_names=ANY 2 (*)"] if standbys else []
+            options = ["-D", f"{directory}/{number}", "-p", str(port + number), "-k", directory, *quorum]
+            return servers.enter_context(_process(f"{programs}/postgres", *options, user=user))
+
+        _run(f"{programs}/initdb", "-D", f"{directory}/0", "-U", "postgres", "-A", "trust", "--no-sync", user=user)
+        pid, place = start(0), ("-h", "127.0.0.1", "-p", str(port), "-U", "postgres")
+        for _ in _attempts(POSTGRESQL):
+            if subprocess.run([f"{programs}/pg_isready", "-q", *place], check=False).returncode == 0:
+                break
+        for number in range(1, standbys + 1):
+            _run(f"{programs}/pg_basebackup", *place, "-RN", "-c", "fast", "-D", f"{directory}/{number}", user=user)
+            start(number)
+        yield Target(port, "postgres"), pid
+
+
+@contextmanager
+def mynode(source: Path, port: int, nodes: int = 5) -> Iterator[tuple[Target, int]]:
+    """The leader of a cluster that runs this source tree, and the process id of the cluster's launcher."""
+    with tempfile.TemporaryDirectory() as directory:
+        options = f"--nodes {nodes} --base-port {port} --data-dir {directory}/data".split()
+        variables = os.environ | {"PYTHONPATH": str(source.resolve())}
+        with _process(sys.executable, "-m", "mynode", "cluster", *options, env=variables) as pid:
+            yield Target(leader(range(port, port + nodes)), "mynode"), pid
+
+
+def leader(ports: Sequence[int]) -> int:
+    def leads(port: int) -> bool:
+        with urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as response:
+            return b"\nmynode_raft_is_leader 1" in response.read()
+
+    for _ in _attempts(MYNODE):
+        with suppress(OSError):  # not all nodes listen yet
+            if leaders := list(filter(leads, ports)):
+                break
+    return leaders[0]
+
+
+def table(rates: Mapping[str, Mapping[str, float]]) -> str:
+    """PostgreSQL's rate, and each other one with its ratio to that."""
+    names = list(next(iter(rates.values())))
+    lines = [f"| transactions a second, clients | {' | '.join(names)} |", "|---|" + "--:|" * len(names)]
+    for workload, row in rates.items():
+        theirs = row[POSTGRESQL]
+        cells = [f"{rate:,.0f}" + ("" if name == POSTGRESQL else f" ({rate / theirs:.2f})") for name, rate in row.items()]
+        lines.append("| `{}`, {} | {} |".format(*workload.split(":"), " | ".join(cells)))
+    return "\n".join(lines) + "\n"
+
+
+def chart(rates: Mapping[str, Mapping[str, float]]) -> str:
+    """SVG with a pair of bars for each workload. PostgreSQL's bars all have the same length."""
+    left, room, step = 190, 420, 44
+    unit = room / max(1, *(row[MYNODE] / row[POSTGRESQL] for row in rates.values()))
+    shapes = ['<text x="12" y="22" font-weight="bold">Transactions a second, five replicas each</text>']
+    for number, (workload, row) in enumerate(rates.items()):
+        top, label = 40 + number * step, escape(workload.replace(":", " × "))  # noqa: RUF001
+        shapes.append(f'<text x="{left - 10}" y="{top + 21}" text-anchor="end">{label}</text>')
+        for y, name, colour in ((top, MYNODE, "#1f6feb"), (top + 17, POSTGRESQL, "#a8b1bb")):
+            width = unit * row[name] / row[POSTGRESQL]
+            shapes.append(f'<rect x="{left}" y="{y}" width="{width:.0f}" height="15" fill="{colour}"/>')
+            shapes.append(f'<text x="{left + width + 6:.0f}" y="{y + 12}">{name} {row[name]:,.0f}</text>')
+    size = f'width="{left + room + 150}" height="{44 + len(rates) * step}"'
+    head = f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="13">'
+    return "\n".join([head, f'<rect {size} fill="white"/>', *shapes, "</svg>\n"])
+
+
+def main(arguments: argparse.Namespace) -> None:
+    workloads = [each for each in arguments.workloads if shutil.which(program_of(each))]
+    if not workloads or not shutil.which("pg_config"):
+        sys.exit("this needs PostgreSQL's server, and pgbench or sysbench")
+    with ExitStack() as running:
+        port = arguments.port
+        targets = {POSTGRESQL: running.enter_context(postgresql(port))[0]}
+        if arguments.before is not None:
+            targets["before"] = running.enter_context(mynode(arguments.before, port + 5))[0]
+        ours = targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 10))[0]
+        for target in targets.values():
+            target.load(set(map(program_of, workloads)))
+        if arguments.variants:
+            targets["READ COMMITTED"] = replace(ours, options=r"-c default_transaction_isolation=read\ committed")
+            targets["at a follower"] = replace(ours, port=port + 10 + (ours.port == port + 10))
+        rates = {}
+        for workload in workloads:
+            rounds: dict[str, list[float]] = {name: [] for name in targets}
+            for number in range(arguments.rounds):
+                for name in reversed(targets) if number % 2 else targets:
+                    rounds[name].append(targets[name].rate(workload, arguments.seconds))
+            rates[workload] = {name: median(found) for name, found in rounds.items()}
+            sys.stderr.write(f"{workload}: { ({name: list(map(round, found)) for name, found in rounds.items()}) }\n")
+    sys.stdout.write(table(rates))
+    if arguments.chart is not None:
+        arguments.chart.write_text(chart(rates), "utf-8")
 
 
 if __name__ == "__main__":
-    with TemporaryDirectory() as name:
-        trio.run(main, Path(name))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("workloads", nargs="*", default=WORKLOADS, help="each as NAME:CLIENTS")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=3, help="the length of one run")
+    parser.add_argument("--variants", action="store_true", help="add READ COMMITTED, and clients at a follower")
+    parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
+    parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
+    parser.add_argument("--chart", type=Path, help="where to write a chart in SVG")
+    parser.add_argument("--port", type=int, default=9701, help="the first of 15 free ports")
+    main(parser.parse_args())
