@@ -151,7 +151,9 @@ def table(rates: Mapping[str, Mapping[str, float]]) -> str:
     lines = [f"| transactions a second, clients | {' | '.join(names)} |", "|---|" + "--:|" * len(names)]
     for workload, row in rates.items():
         theirs = row[POSTGRESQL]
-        cells = [f"{rate:,.0f}" + ("" if name == POSTGRESQL else f" ({rate / theirs:.2f})") for name, rate in row.items()]
+        cells = [
+            f"{rate:,.0f}" + ("" if name == POSTGRESQL else f" ({rate / theirs:.2f})") for name, rate in row.items()
+        ]
         lines.append("| `{}`, {} | {} |".format(*workload.split(":"), " | ".join(cells)))
     return "\n".join(lines) + "\n"
 
@@ -162,7 +164,7 @@ def chart(rates: Mapping[str, Mapping[str, float]]) -> str:
     unit = room / max(1, *(row[MYNODE] / row[POSTGRESQL] for row in rates.values()))
     shapes = ['<text x="12" y="22" font-weight="bold">Transactions a second, five replicas each</text>']
     for number, (workload, row) in enumerate(rates.items()):
-        top, label = 40 + number * step, escape(workload.replace(":", " × "))  # noqa: RUF001
+        top, label = 40 + number * step, escape(workload.replace(":", " × "))
         shapes.append(f'<text x="{left - 10}" y="{top + 21}" text-anchor="end">{label}</text>')
         for y, name, colour in ((top, MYNODE, "#1f6feb"), (top + 17, POSTGRESQL, "#a8b1bb")):
             width = unit * row[name] / row[POSTGRESQL]

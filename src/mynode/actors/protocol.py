@@ -439,6 +439,12 @@ class Submit(Frozen):
     requests: Sequence[SessionRequest]
 
 
+class SubmitEach(Frozen):
+    """One statement from each of many connections."""
+
+    statements: Sequence[tuple[Connection, StatementRequest]]
+
+
 class Disconnect(Frozen):
     """The connection has ended, so its sessions end."""
 
@@ -460,5 +466,14 @@ class WakeSession(Frozen):
 
 
 FrontMessage: TypeAlias = (
-    Submit | Disconnect | SessionBack | WakeSession | BatchAnswers | NewLeader | LinkBroken | WakeUp | Forwarded[Any]
+    Submit
+    | SubmitEach
+    | Disconnect
+    | SessionBack
+    | WakeSession
+    | BatchAnswers
+    | NewLeader
+    | LinkBroken
+    | WakeUp
+    | Forwarded[Any]
 )

@@ -10,12 +10,13 @@ short statement that cannot finish that way, or must end early, starts again alo
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections import defaultdict, deque
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import repeat
 from math import inf
-from typing import Protocol, TypeAlias, assert_never
+from typing import Final, Protocol, TypeAlias, assert_never, cast
 
 import structlog
 import trio
@@ -24,6 +25,7 @@ from trio_util import AsyncValue
 from mynode.actors.plumbing.connection import Connection, FrontConnection
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
+from mynode.actors.plumbing.ports import ClientConnection, Diverted
 from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
@@ -34,6 +36,7 @@ from mynode.actors.protocol import (
     RunAlone,
     SessionBack,
     Submit,
+    SubmitEach,
     WakeSession,
     WakeUp,
 )
@@ -85,6 +88,7 @@ class _Slot:
         session: None while its task has it.
         task: the inbox of that task.
         wake: makes the front look at the session's deadlines.
+        alarm: when `wake` is called at the latest. Rather than being cleared after each statement, it rings in vain.
         waiting: its statements that have not begun.
         newest: the sequence number of the last statement that has begun. If it is running, `short` or `alone` is set.
         unwanted: the statements that were cancelled before they began. A pipeline is cancelled in ascending order.
@@ -97,11 +101,15 @@ class _Slot:
     wake: Callable[[], None]
     session: OpenSession | None
     waiting: deque[StatementRequest] = field(default_factory=deque)
+    alarm: float = inf
     newest: int = 0
     short: ShortStatement | None = None
     alone: Interruption | None = None
     unwanted: range = range(1)
     is_closed: bool = False
+
+
+_NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
 
 
 @dataclass(slots=True, eq=False)
@@ -158,6 +166,9 @@ class RpcFrontActor:
         self._startable: list[_Slot] = []
         """Slots that may have become able to begin a statement."""
         self._shared: SharedReads = {}
+        self._diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
+        """Replies that leave together."""
+        self._now: Callable[[], float] = trio.current_time
         self._count = 0
         self._idle = trio.Event()
         self._draining = False
@@ -196,6 +207,13 @@ class RpcFrontActor:
     def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         return () if len(self._inbox) < FRONT_REQUESTS and self._inbox.post(Submit(connection, requests)) else requests
 
+    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
+        """See `SessionPort.submit_each`. The connections bound the number of such messages."""
+        ours = cast("Sequence[tuple[Connection, StatementRequest]]", statements)
+        if not self._inbox.post(SubmitEach(ours)):
+            for connection, request in ours:
+                connection.refuse(request, ShuttingDownError.of_node())
+
     def _closed(self, connection: Connection) -> None:
         self._followers.discard(connection)
         self._inbox.post(Disconnect(connection))
@@ -226,7 +244,7 @@ class RpcFrontActor:
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
-        waits = self._waits
+        waits, self._now = self._waits, trio.lowlevel.current_clock().current_time
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._tell_members)
             try:
@@ -236,6 +254,7 @@ class RpcFrontActor:
                     while waits.ready or self._startable:
                         await self._work()
                         waits.flush()
+                    self._send_diverted()
                     self._shared.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
                     if not self._count and (self._draining or self._stopping):
@@ -259,12 +278,17 @@ class RpcFrontActor:
 
     def _handle(self, message: FrontMessage, nursery: trio.Nursery) -> None:
         match message:
-            case Submit(connection, requests):
-                for request in requests:
-                    self._route(connection, request, nursery)
-            case Forwarded(subject=list() as statements):
-                answer = message.outcome()
-                self._waits.ready += [(statement, answer) for statement in statements]
+            case SubmitEach():
+                for connection, statement in message.statements:
+                    self._queue(connection, statement, nursery)
+            case Submit():
+                for request in message.requests:
+                    if isinstance(request, StatementRequest):
+                        self._queue(message.connection, request, nursery)
+                    else:
+                        self._control(message.connection, request)
+            case Forwarded() if isinstance(message.subject, list):
+                self._waits.ready += zip(message.subject, repeat(message.outcome()))
             case BatchAnswers():
                 self._waits.answered(message)
             case SessionBack(session, _Slot() as slot):
@@ -292,38 +316,51 @@ class RpcFrontActor:
     async def _work(self) -> None:
         """Continue the short statements that have their answers, then begin new statements."""
         is_busy = self._services.turns.is_busy
-        ready, self._waits.ready = self._waits.ready, []
-        for statement, answer in ready:
-            if is_busy():
-                await trio.lowlevel.checkpoint()
-            if statement.slot.short is statement:
-                if type(statement.session.effect) is OpenFreshView:
-                    statement.session.took_view(trio.current_time())
-                self._continue(statement, answer)
-        startable, self._startable = self._startable, []
-        refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
-        for slot in startable:
-            if is_busy():
-                await trio.lowlevel.checkpoint()
-            if slot.session is not None and slot.short is None:
-                self._start_next(slot, slot.session, refusal)
+        if self._waits.ready:
+            ready, self._waits.ready, now = self._waits.ready, [], self._now()
+            for statement, answer in ready:
+                if is_busy():
+                    await self._pause()
+                if statement.slot.short is statement:
+                    if type(statement.session.effect) is OpenFreshView:
+                        statement.session.took_view(now)
+                    self._continue(statement, answer)
+        if self._startable:
+            startable, self._startable = self._startable, []
+            refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
+            for slot in startable:
+                if is_busy():
+                    await self._pause()
+                if slot.session is not None and slot.short is None:
+                    self._start_next(slot, slot.session, refusal)
+
+    async def _pause(self) -> None:
+        self._send_diverted()
+        await trio.lowlevel.checkpoint()
+
+    def _send_diverted(self) -> None:
+        while self._diverted:
+            inbox, replies = self._diverted.popitem()
+            inbox.post(replies)
 
     # --- sessions -----------------------------------------------------------------------------------------------------
 
-    def _route(self, connection: Connection, request: SessionRequest, nursery: trio.Nursery) -> None:
-        slot = self._slots.get(connection, {}).get(request.session_id)
+    def _queue(self, connection: Connection, request: StatementRequest, nursery: trio.Nursery) -> None:
+        slot = self._slots.get(connection, _NO_SLOTS).get(request.session_id)
+        if self._stopping or (slot is None and self._draining):
+            connection.refuse(request, ShuttingDownError.of_node())
+        elif slot is None and self._count >= MAX_SESSIONS:
+            connection.refuse(request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
+        elif slot is not None and len(slot.waiting) >= SESSION_INBOX:
+            connection.refuse(request, _busy("the session has too many statements waiting"))
+        else:
+            slot = slot or self._open(nursery, connection, request.session_id)
+            slot.waiting.append(request)
+            self._startable.append(slot)
+
+    def _control(self, connection: Connection, request: CancelRequest | CloseRequest) -> None:
+        slot = self._slots.get(connection, _NO_SLOTS).get(request.session_id)
         match request:
-            case StatementRequest():
-                if self._stopping or (slot is None and self._draining):
-                    connection.refuse(request, ShuttingDownError.of_node())
-                elif slot is None and self._count >= MAX_SESSIONS:
-                    connection.refuse(request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
-                elif slot is not None and len(slot.waiting) >= SESSION_INBOX:
-                    connection.refuse(request, _busy("the session has too many statements waiting"))
-                else:
-                    slot = slot or self._open(nursery, connection, request.session_id)
-                    slot.waiting.append(request)
-                    self._startable.append(slot)
             case CancelRequest(sequence=sequence):
                 if slot is not None and sequence == slot.newest:
                     self._interrupt(slot, Reason.CANCEL)
@@ -376,13 +413,20 @@ class RpcFrontActor:
         session.close()
 
     def _look_at_deadlines(self, slot: _Slot) -> None:
-        now = trio.current_time()
+        now, slot.alarm = self._now(), inf
         if slot.short is not None:
-            if now >= slot.short.session.deadline(slot.short.request):
+            if now >= (deadline := slot.short.session.deadline(slot.short.request)):
                 self._interrupt(slot, Reason.TIME)
+            else:
+                self._wake_by(slot, deadline)
         elif slot.session is not None:
             slot.session.release_idle(now)
             self._startable.append(slot)
+
+    def _wake_by(self, slot: _Slot, deadline: float) -> None:
+        if deadline < slot.alarm:
+            slot.alarm = deadline
+            self._alarms.set(slot.wake, deadline)
 
     def _interrupt(self, slot: _Slot, reason: Reason) -> None:
         """End the running statement early, if there is one. Only one that runs alone can tell its client why."""
@@ -407,14 +451,12 @@ class RpcFrontActor:
             self._startable.append(slot)
         elif slot.is_closed or (self._draining and not session.is_in_transaction):
             self._end(slot, session)
-        elif (deadline := session.idle_until()) < inf:
-            self._alarms.set(slot.wake, deadline)
         else:
-            self._alarms.clear(slot.wake)
+            self._wake_by(slot, session.idle_until())
 
     def _start(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
         slot.newest = request.sequence
-        session.begin(trio.current_time())
+        session.begin(self._now())
         is_unwanted = request.sequence in slot.unwanted
         counts = None if is_unwanted or slot.connection.overflow else session.session.if_short(request)
         if counts is None:
@@ -426,11 +468,10 @@ class RpcFrontActor:
         statement = slot.short = ShortStatement(slot, session, request, counts, steps)
         self._continue(statement, None)
         if slot.short is statement:
-            self._alarms.set(slot.wake, session.deadline(request))
+            self._wake_by(slot, session.deadline(request))
 
     def _hand_over(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
         slot.session, slot.alone = None, Interruption()
-        self._alarms.clear(slot.wake)
         slot.task.post(RunAlone(session, request, slot.alone, slot))
 
     def _continue(self, statement: ShortStatement, answer: Answer) -> None:
@@ -455,9 +496,16 @@ class RpcFrontActor:
             self._hand_over(slot, session, statement.request)
             return
         session.note_end(reply)
-        session.end(trio.current_time(), statement.counts)
-        slot.connection.post(reply)
-        self._startable.append(slot)
+        session.end(self._now(), statement.counts)
+        connection = slot.connection
+        if connection.diversion is None:
+            connection.post(reply)
+        else:
+            self._diverted[connection.diversion].append((connection, reply))
+        if slot.waiting or slot.is_closed or self._draining:
+            self._startable.append(slot)
+        elif session.is_holding:
+            self._wake_by(slot, session.idle_until())
 
 
 def _busy(why: str) -> NodeBusyError:

@@ -42,6 +42,7 @@ from mynode.listener.client_hello import MAX_HELLO_BYTES, offered_protocols
 from mynode.listener.http import serve_http
 from mynode.postgres.client_stream import ClientStream, encrypted
 from mynode.postgres.server import PostgresServer
+from mynode.postgres.switchboard import Switchboard
 from mynode.rpc.http2 import goodbye
 from mynode.rpc.server import GrpcServer
 
@@ -106,6 +107,7 @@ async def serve(
         certificates=certificates,
         logins=logins,
     )
+    switchboard = Switchboard(sessions)
     postgres = PostgresServer(
         sessions,
         SystemRandom(),
@@ -113,12 +115,14 @@ async def serve(
         certificates=certificates,
         allows_plain=allows_plain,
         logins=logins,
+        switchboard=switchboard,
     )
     http = partial(serve_http, cluster=cluster, logins=logins)
     port = _Port(grpc, postgres, http, certificates, allows_plain=allows_plain)
     bound = Address(*listeners[0].socket.getsockname()[:2])
     async with trio.open_nursery() as nursery:
         connections: trio.Nursery = await nursery.start(_shielded_nursery)
+        connections.start_soon(switchboard.run)
         try:
             log.info("listening", address=str(bound))
             task_status.started(bound)

@@ -84,6 +84,11 @@ class ClientStream:
         return Caller.of(stream.socket.getpeername(), stream.socket.getsockname(), certificate)
 
     @property
+    def descriptor(self) -> int | None:
+        """The socket, unless the connection is encrypted."""
+        return self._stream.socket.fileno() if type(self._stream) is trio.SocketStream else None
+
+    @property
     def is_encrypted(self) -> bool:
         """Whether this is TLS."""
         return isinstance(self._stream, trio.SSLStream)

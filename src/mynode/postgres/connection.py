@@ -4,6 +4,9 @@
       ▲                                                    │
       └──────── replies, when no request is left ──────────┘
 
+Requests that are a whole round (`postgres.rounds`) need no `RequestReader`. After one of them, the connection goes to
+the `Switchboard` until the client sends anything else.
+
 After an error in the extended protocol, all requests up to the client's next `Sync` are ignored, as in PostgreSQL.
 """
 
@@ -12,7 +15,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import partial
-from itertools import chain, repeat
+from itertools import repeat
 from typing import Final, assert_never
 
 import structlog
@@ -26,17 +29,16 @@ from mynode.base.sql_errors import (
     DuplicatePreparedStatementError,
     InvalidCursorNameError,
     InvalidStatementNameError,
-    ParameterCountError,
     SqlError,
     SqlSyntaxError,
 )
 from mynode.postgres import replies
 from mynode.postgres.copying import Copying, is_copy
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import decoder, spread, type_name_of
+from mynode.postgres.formats import type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
-from mynode.postgres.portals import Portal, Portals, Statement
+from mynode.postgres.portals import Portal, Portals
 from mynode.postgres.requests import (
     Bind,
     Close,
@@ -55,28 +57,27 @@ from mynode.postgres.requests import (
     SynchronizationLostError,
     Terminate,
 )
+from mynode.postgres.rounds import Rounds
 from mynode.postgres.session import PostgresSession, StatementFailed
+from mynode.postgres.statements import FORGETS, Statement
+from mynode.postgres.switchboard import Line, Switchboard
 from mynode.session.api import ColumnInfo, Completion, ErrorInfo, TransactionStatus, Value
 from mynode.session.settings import SPELLINGS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import locate_statements
-from mynode.values.types import TEXT, UNKNOWN, type_of_oid
+from mynode.values.types import TEXT, UNKNOWN
 
 log = structlog.get_logger(__name__)
 
-
-"""Clients look for a setting by PostgreSQL's spelling."""
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
 _COUNTED_BYTES: Final = 128 * KIB
-_DECODERS_KEPT: Final = 32
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Describe(True, ""))
 _TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
-_FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
 
 
 class PostgresConnection:
@@ -86,8 +87,9 @@ class PostgresConnection:
     create or remove a named object. An error in an earlier statement would cancel them.
     """
 
-    def __init__(self, exchange: Exchange, session: PostgresSession) -> None:
+    def __init__(self, exchange: Exchange, session: PostgresSession, switchboard: Switchboard | None = None) -> None:
         self._exchange = exchange
+        self._switchboard = switchboard
         self._session = session
         self._copying = Copying(exchange, session)
         self._statements: dict[str, Statement] = {}
@@ -95,10 +97,11 @@ class PostgresConnection:
         self._runner = Portals(exchange, session)
         self._skips = False
         self._new_bytes = 0
-        self._has_signals = False
-        """Whether the session has ever sent a signal. Most never do."""
+        self._rounds = Rounds(session, self._statements)
+        self._is_ready = False
+        """Whether the last reply has told the client that it can send the next query."""
         session.driver_statements = self._listed
-        session.follow_signals(wake=self._on_signal, stop=exchange.stop)
+        session.follow_signals(wake=exchange.wake, stop=exchange.stop)
 
     async def serve(self) -> None:
         """Answer requests until the client leaves.
@@ -109,6 +112,9 @@ class PostgresConnection:
         """
         self._ready()
         while True:
+            if self._is_ready:
+                await self._serve_rounds()
+            self._is_ready = False
             if not self._can_overtake(self._exchange.peek()):
                 await self._settle()
                 await self._exchange.flush_if_large()
@@ -195,18 +201,86 @@ class PostgresConnection:
             self._portals.clear()
         for name, value in self._session.news().items():
             self._exchange.replies += replies.setting(SPELLINGS.get(name, name), value)
-        if self._has_signals:
+        if self._session.has_signals:
             self._exchange.replies += self._notifications()
         self._exchange.replies += replies.ready(self._session.status)
-
-    def _on_signal(self) -> None:
-        self._has_signals = True
-        self._exchange.wake()
+        self._is_ready = True
 
     def _notifications(self) -> bytes:
         found = self._session.take_notifications()
         self._exchange.unasked = self._notifications if self._session.is_listening else None
         return b"".join(map(replies.notification, found))
+
+    # --- rounds ------------------------------------------------------------------------------------------------------
+
+    async def _serve_rounds(self) -> None:
+        """Answer rounds for as long as the client sends nothing else."""
+        exchange, session, rounds = self._exchange, self._session, self._rounds
+        if any(self._portals):  # Those with names may have to end with the transaction.
+            return
+        descriptor, may_lend = exchange.descriptor, False
+        while exchange.is_drained and not session.has_signals:
+            if exchange.replies:
+                await exchange.flush()
+                continue
+            if may_lend and self._switchboard is not None and descriptor is not None:
+                await self._lend(self._switchboard, Line(descriptor, session.connection, rounds))
+                may_lend = False
+            elif await self._serve_round():
+                may_lend = True
+            else:
+                break
+            if session.is_running:
+                await self._finish_round()
+        if (portal := rounds.take_portal()) is not None:
+            self._keep_unnamed(portal)
+
+    async def _serve_round(self) -> bool:
+        """Start the next round and answer it, unless its reply is unusual. Returns False if it is not a round."""
+        data = await self._exchange.receive() or b""
+        if (request := self._rounds.request(bytes(data))) is None:
+            self._exchange.put_back(data)
+            return False
+        self._session.connection.submit((request,))
+        reply = await self._session.unchecked_reply()
+        if (answer := self._rounds.answer(reply)) is None:
+            self._session.put_back(reply)
+        else:
+            self._exchange.replies += answer
+        return True
+
+    async def _lend(self, switchboard: Switchboard, line: Line) -> None:
+        exchange = self._exchange
+        exchange.recall = partial(switchboard.recall, line)
+        try:
+            await switchboard.serve(line)
+        finally:
+            exchange.recall = None
+            exchange.replies += line.unsent
+        if line.reply is not None:
+            self._session.put_back(line.reply)
+        if line.received:
+            exchange.put_back(line.received)
+
+    async def _finish_round(self) -> None:
+        portal = self._rounds.take_portal() or unreachable("a round is running")
+        self._exchange.replies += self._rounds.before
+        try:
+            await self._runner.finish(portal, is_simple=self._rounds.is_simple)
+        except (MyNodeError, StatementFailed) as error:
+            if isinstance(error, _ENDS):
+                raise
+            moved = error.moved(self._rounds.offset) if isinstance(error, StatementFailed) else error
+            await self._fail(moved, is_simple=True)
+        else:
+            self._ready()
+        self._keep_unnamed(portal)
+
+    def _keep_unnamed(self, portal: Portal) -> None:
+        """In a transaction, the portal of a round outlasts it."""
+        self._portals.clear()
+        if self._session.status is not TransactionStatus.IDLE and not self._rounds.is_simple:
+            self._portals[""] = portal
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
 
@@ -245,10 +319,7 @@ class PostgresConnection:
             if len(located) > 1:
                 raise SqlSyntaxError("cannot insert multiple commands into a prepared statement")
             sql = sql if located else ""
-        for oid in request.parameter_types:
-            type_name_of(oid)
-        # Connection pools send an empty statement, `;` or a comment to test a connection.
-        statement = Statement(sql, request.parameter_types, None if sql.strip() else ((), ()))
+        statement = Statement.prepared(sql, request.parameter_types)
         if name or not isinstance(self._exchange.peek(), Bind):
             await self._description(statement)  # Errors must be reported now: the client may never run it.
         self._statements[name] = statement
@@ -274,7 +345,7 @@ class PostgresConnection:
 
         Returns whether nothing more needs to be done. DEALLOCATE ALL and DISCARD ALL must also run in the session.
         """
-        if _FORGETS.match(sql) is None:
+        if FORGETS.match(sql) is None:
             return False
         match await in_turns(len(sql), partial(parse, sql)):
             case ast.Deallocate(name=None) | ast.Discard(what="ALL"):
@@ -313,7 +384,7 @@ class PostgresConnection:
                 declared[index] if index < len(declared) and declared[index] else type_.oid
                 for index, type_ in enumerate(statement.inferred)
             ]
-            statement.used = len(oids)
+            statement.used, statement.codec = len(oids), None
             statement.description = (*oids, *declared[len(oids) :]), tuple(reply.columns or ())
         return statement.description
 
@@ -322,12 +393,9 @@ class PostgresConnection:
         if request.portal and request.portal in self._portals:
             raise DuplicateCursorError(f'portal "{request.portal}" already exists')
         self._portals.pop(request.portal, None)
-        layout = (request.formats, len(request.values), request.result_formats, statement.description)
-        decoders = statement.decoders
-        if statement.layout != layout:
-            decoders = await self._decoders(statement, request)
-            if len(request.values) + len(request.result_formats) <= _DECODERS_KEPT:
-                statement.layout, statement.decoders = layout, decoders
+        if statement.needs_description(request):
+            await self._description(statement)
+        decoders = statement.decoders_for(request)
         length = sum(map(len, filter(None, request.values))) + 8 * len(request.values)
         if length <= PORTION:
             values = tuple(map(_decoded, decoders, request.values))
@@ -338,25 +406,6 @@ class PostgresConnection:
         self._portals[request.portal] = portal
         self._keep(portal)
         self._exchange.replies += replies.BOUND
-
-    async def _decoders(self, statement: Statement, request: Bind) -> list[Callable[[bytes], Value]]:
-        formats = spread(request.formats, len(request.values), "parameter")
-        if len(request.result_formats) > 1 and statement.description is not None and statement.description[1]:
-            spread(request.result_formats, len(statement.description[1]), "result")
-        oids = statement.declared
-        has_more = bool(oids) and f"${len(oids)}" not in statement.sql
-        if has_more or (any(formats) and (len(oids) < len(formats) or not all(map(type_of_oid, oids)))):
-            oids, _ = statement.description or await self._description(statement)
-        if any(formats) and len(oids) != len(formats):
-            raise ParameterCountError(
-                f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"
-            )
-        return [
-            decoder(type_of_oid(oid) or (inferred if format_ else UNKNOWN), format_)
-            for oid, inferred, format_ in zip(
-                chain(oids, repeat(0)), chain(statement.inferred, repeat(UNKNOWN)), formats, strict=False
-            )
-        ]
 
     async def _describe(self, name: str, *, is_portal: bool) -> None:
         if not is_portal:

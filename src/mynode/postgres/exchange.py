@@ -43,6 +43,7 @@ class Exchange:
     Attributes:
         replies: the bytes to send. Append replies here.
         unasked: while the client listens, returns the bytes to send although it has not asked for them.
+        recall: while another task reads from the client, asks it to stop that.
         scope: the client is served within this scope, so that `stop` can end the wait for a request.
     """
 
@@ -54,6 +55,7 @@ class Exchange:
         "_stream",
         "_taken",
         "_waiting",
+        "recall",
         "replies",
         "scope",
         "share",
@@ -71,11 +73,14 @@ class Exchange:
         self._is_idle = self._is_stopping = False
         self._waiting: trio.CancelScope | None = None
         self.unasked: Callable[[], bytes] | None = None
+        self.recall: Callable[[], None] | None = None
 
     def wake(self) -> None:
         """Call `unasked` soon, if the client is idle."""
         if self._waiting is not None:
             self._waiting.cancel()
+        if self.recall is not None:
+            self.recall()
 
     async def _receive_or_wake(self, unasked: Callable[[], bytes]) -> bytes | bytearray | None:
         """The client's next bytes; None if there is something to send first."""
@@ -90,6 +95,7 @@ class Exchange:
         self._is_stopping = True
         if self._is_idle:
             self.scope.cancel()
+        self.wake()
 
     async def next_request(self) -> Request | None:
         """The next request; None if the client has left. Raises `SynchronizationLostError`, `ShuttingDownError`."""
@@ -101,14 +107,7 @@ class Exchange:
                 break
             if self.share.incomplete_bytes > RECEIVE_BYTES:
                 self.share.memory.check()
-            if self._is_stopping:
-                raise ShuttingDownError.of_node()
-            self._is_idle = True
-            unasked = self.unasked
-            data = await (
-                self._stream.receive_some(RECEIVE_BYTES) if unasked is None else self._receive_or_wake(unasked)
-            )
-            self._is_idle = False
+            data = await self.receive()
             if data is None:
                 continue
             if not data:
@@ -118,6 +117,32 @@ class Exchange:
         if self._taken % ANSWERED_AT_ONCE == 0:
             await trio.lowlevel.checkpoint()
         return self._requests.popleft()
+
+    @property
+    def is_drained(self) -> bool:
+        """Whether everything that has arrived was taken as a request, and more may be read."""
+        return not (self._requests or self._is_stopping) and self._reader.is_between_requests
+
+    @property
+    def descriptor(self) -> int | None:
+        """The socket, if its bytes can be read and written directly."""
+        return getattr(self._stream, "descriptor", None)
+
+    async def receive(self) -> bytes | bytearray | None:
+        """The next bytes; empty if the client has left, None if there are replies. Raises `ShuttingDownError`."""
+        if self._is_stopping:
+            raise ShuttingDownError.of_node()
+        self._is_idle = True
+        unasked = self.unasked
+        data = await (self._stream.receive_some(RECEIVE_BYTES) if unasked is None else self._receive_or_wake(unasked))
+        self._is_idle = False
+        return data
+
+    def put_back(self, data: bytes | bytearray) -> None:
+        """Let `next_request` read bytes that were received in another way."""
+        self._reader.feed(data)
+        self._requests.extend(islice(self._reader.requests(), READ_AT_ONCE))
+        self.share.incomplete_bytes = self._reader.waiting_bytes
 
     def peek(self) -> Request | None:
         """The next request, if it has already arrived."""

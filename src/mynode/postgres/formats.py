@@ -25,12 +25,14 @@ from mynode.values.reals import shortest
 from mynode.values.records import Record
 from mynode.values.text import format_text, formatter, parse_text
 from mynode.values.types import (
+    BIGINT,
     BOOLEAN,
     BYTEA,
     CHAR_BYTE,
     DATE,
     FLOAT,
     INET,
+    INTEGER,
     INTEGERS,
     INTERVAL,
     JSON,
@@ -41,6 +43,7 @@ from mynode.values.types import (
     REAL,
     RECORD,
     REGISTERED,
+    SMALLINT,
     TEXT,
     TEXT_ARRAY,
     TEXTS,
@@ -188,6 +191,8 @@ def text_of(value: Value) -> bytes:
     """The text format. It is the same as a cast to TEXT, except that a BOOLEAN is one letter."""
     if type(value) is str:
         return value.encode()
+    if type(value) is int:
+        return b"%d" % value
     if type(value) is bool:
         return b"t" if value else b"f"
     return format_text(value).encode()
@@ -267,8 +272,10 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
         return _binary(type_.base).decode
     if type_.base in _AS_THEY_ARE:
         return _decode_text
-    return lambda data: parse_text(_decode_text(data), type_.base)
+    base, digits = type_.base, _SURE_DIGITS.get(type_.base, 0)
+    return lambda data: int(data) if len(data) <= digits and data.isdigit() else parse_text(_decode_text(data), base)
 
 
+_SURE_DIGITS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 _AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""

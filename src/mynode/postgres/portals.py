@@ -17,12 +17,11 @@ that belong between their results. `settle` puts everything together:
 
 from __future__ import annotations
 
-import re
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from functools import cached_property, lru_cache
+from dataclasses import replace
+from functools import lru_cache
 from typing import Final
 
 from msgspec import Struct, field
@@ -37,70 +36,26 @@ from mynode.base.errors import (
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Encode, bound_types, shape
+from mynode.postgres.formats import Encode, shape
 from mynode.postgres.kept_memory import ENTRY_BYTES
+from mynode.postgres.rows import data_rows
 from mynode.postgres.session import PostgresSession, StatementFailed, first_word
+from mynode.postgres.statements import Statement
 from mynode.session.api import (
     ColumnInfo,
     Completion,
     Row,
     StatementReply,
     TransactionStatus,
-    TypeNames,
-    Value,
     check_columns,
 )
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
-from mynode.values.types import SqlType, type_from_text
+from mynode.values.types import type_from_text
 
 AHEAD_AT_MOST: Final = SESSION_INBOX
 """With more, the session would refuse statements."""
-_RUN_AHEAD: Final = frozenset(("SELECT", "INSERT", "UPDATE", "DELETE", "VALUES", "WITH"))
-_SETS: Final = re.compile("set_config", re.IGNORECASE)
-"""A query can call this function, for example to set the time zone in which later parameters are read."""
 _ALL_SENT = Completion("SELECT 0", 0)
-
-
-@dataclass
-class Statement:
-    """A statement that `Parse` has prepared.
-
-    Attributes:
-        declared: the oids of the types that the client has declared for the parameters; 0 where the server decides.
-        description: the type oids of all parameters, and the columns, after the session was asked for them.
-        used: how many of these parameters the statement has. A client can declare more, and then sends values for them.
-        inferred: the types of these, as the session has described them.
-        known_columns: the columns that were last described to the client. Drivers remember them.
-    """
-
-    sql: str
-    declared: tuple[int, ...] = ()
-    description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
-    used: int | None = None
-    inferred: tuple[SqlType, ...] = ()
-    known_columns: tuple[ColumnInfo, ...] = ()
-    layout: object = None
-    decoders: Sequence[Callable[[bytes], Value]] = ()
-    """For the parameters of the last `Bind`, and of any other with the same `layout`."""
-
-    @cached_property
-    def can_run_ahead(self) -> bool:
-        """Whether the statement has no effect on how later requests are read."""
-        return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
-
-    @property
-    def kept_bytes(self) -> int:
-        """Its approximate size in memory."""
-        return ENTRY_BYTES + len(self.sql)
-
-    @property
-    def parameter_types(self) -> TypeNames:
-        """The types that the client knows for the parameters.
-
-        The statement runs with them, so that the results have the described types.
-        """
-        return bound_types(self.declared if self.description is None else self.description[0])
 
 
 class Portal(Struct):
@@ -127,6 +82,11 @@ class Portal(Struct):
     completion: Completion | None = None
     encoders: Sequence[Encode] = ()
     kept_bytes: int = ENTRY_BYTES
+
+    def has_run(self, completion: Completion, columns: Sequence[ColumnInfo]) -> None:
+        """Its whole result has been sent, in a round."""
+        self.tells_columns, self.encoders = False, shape(columns, self.formats)[1]
+        self.completion = _ALL_SENT if completion.tag.startswith("SELECT") else completion
 
 
 class Portals:
@@ -175,8 +135,7 @@ class Portals:
         last, self._exchange.replies = self._exchange.replies, bytearray()
         for portal, before in ahead:
             self._exchange.replies += before
-            await self._receive(portal, 0, is_simple=False)
-            self._complete(portal)
+            await self.finish(portal, is_simple=False)
         self._exchange.replies += last
 
     def tell_columns(self, columns: Sequence[ColumnInfo], formats: Sequence[int]) -> Sequence[Encode]:
@@ -209,6 +168,11 @@ class Portals:
                 sent += 1
         self._complete(portal)
 
+    async def finish(self, portal: Portal, *, is_simple: bool) -> None:
+        """Send the whole result of a statement that has been started."""
+        await self._receive(portal, 0, is_simple=is_simple)
+        self._complete(portal)
+
     def _start(self, portal: Portal, request: PortalRequest | None = None) -> None:
         statement = portal.statement
         known = () if portal.tells_columns else statement.known_columns
@@ -239,15 +203,14 @@ class Portals:
         sent = waiting_bytes = 0
         while True:
             reply = await self._session.next_reply()
-            if reply.is_final and reply.columns and not self._session.is_in_transaction and _lacks_types(reply.columns):
+            if reply.is_final and reply.columns and not self._session.is_in_transaction and lacks_types(reply.columns):
                 reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
-            for row in self._encoded(portal, reply, is_simple=is_simple):
-                if max_rows and sent == max_rows:
-                    portal.rows.append(row)
-                    waiting_bytes += len(row)
-                else:
-                    self._exchange.replies += row
-                    sent += 1
+            room = max_rows - sent if max_rows else len(reply.rows)
+            first, *others = self._encoded(portal, reply, room, is_simple=is_simple)
+            self._exchange.replies += first
+            sent += min(room, len(reply.rows))
+            portal.rows += others
+            waiting_bytes += sum(map(len, others))
             if reply.completion is not None:
                 portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
                 if not portal.is_open:
@@ -274,21 +237,19 @@ class Portals:
                 described = (await self._session.describe(statement.sql, statement.parameter_types)).columns or ()
         return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns
 
-    def _encoded(self, portal: Portal, reply: StatementReply, *, is_simple: bool) -> list[bytes]:
-        """The messages for the rows of a reply. An error here must not make a committed write look rolled back."""
+    def _encoded(self, portal: Portal, reply: StatementReply, room: int, *, is_simple: bool) -> list[bytes]:
+        """The messages for the first `room` rows of a reply together, then that for each other row.
+
+        An error here must not make a committed write look rolled back.
+        """
         try:
             if reply.columns is None and portal.tells_columns and (reply.rows or _is_query(portal, reply)):
                 portal.tells_columns = False
                 self._exchange.replies += replies.columns([])
             elif reply.columns is not None or (reply.is_final and portal.tells_columns):
                 self._take_columns(portal, reply.columns or (), is_simple=is_simple)
-            encoders = portal.encoders
-            return [
-                replies.row(
-                    [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
-                )
-                for row in reply.rows
-            ]
+            encoders, rows = portal.encoders, reply.rows
+            return [data_rows(encoders, rows[:room]), *[data_rows(encoders, (row,)) for row in rows[room:]]]
         except MyNodeError as error:
             if self._session.is_in_transaction or first_word(portal.statement.sql) == "SELECT":
                 raise
@@ -317,7 +278,8 @@ def _is_query(portal: Portal, reply: StatementReply) -> bool:
 
 
 @lru_cache(64)
-def _lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
+def lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
+    """Whether a column only names a type that is not built in, as those of a stored outcome do."""
     return any(column.type is None and type_from_text(column.type_name) is None for column in columns)
 
 

@@ -18,7 +18,7 @@ For example, `command_complete("SELECT 1")` is `C`, 00 00 00 0D, `SELECT 1`, 00.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from struct import Struct
 from typing import Final
@@ -140,13 +140,6 @@ def columns(found: Sequence[WireColumn]) -> bytes:
 def parameter_types(oids: Sequence[int]) -> bytes:
     """`t`: the types of a statement's parameters."""
     return message(b"t", len(oids).to_bytes(2, "big") + b"".join(oid.to_bytes(4, "big") for oid in oids))
-
-
-def row(values: Iterable[bytes | None]) -> bytes:
-    """`D`: a row of encoded values. None is NULL."""
-    parts = [b"\xff\xff\xff\xff" if value is None else len(value).to_bytes(4, "big") + value for value in values]
-    body = b"".join(parts)
-    return b"D" + (len(body) + 6).to_bytes(4, "big") + len(parts).to_bytes(2, "big") + body
 
 
 @lru_cache(64)

@@ -231,6 +231,11 @@ class RequestReader:
         """
         return not self._buffer
 
+    @property
+    def is_between_requests(self) -> bool:
+        """Whether the next byte begins a request."""
+        return not (self._buffer or self._missing_bytes)
+
     def feed(self, data: bytes | bytearray) -> None:
         """Add bytes that have arrived."""
         self._buffer += data

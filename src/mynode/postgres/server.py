@@ -36,6 +36,7 @@ from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.login import log_in
 from mynode.postgres.requests import CancelKey, EncryptionRequest, RequestReader, StartUp
 from mynode.postgres.session import PostgresSession, StatementFailed
+from mynode.postgres.switchboard import Switchboard
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.databases import ALSO_FIRST
 from mynode.session.api import ErrorInfo
@@ -75,6 +76,7 @@ class PostgresServer:
         max_kept_bytes: see `KeptMemory`.
         certificates: for TLS; None declines it.
         allows_plain: whether connections may stay unencrypted.
+        switchboard: without one, each connection's task serves all its requests.
 
     Invariant: `_running` has each client's session, and its secret for cancelling. `_exchanges` contains the
     clients that have finished their start-up, until their connections are closed.
@@ -90,7 +92,9 @@ class PostgresServer:
         certificates: Certificates | None = None,
         allows_plain: bool = True,
         logins: Logins | None = None,
+        switchboard: Switchboard | None = None,
     ) -> None:
+        self._switchboard = switchboard
         self._sessions = sessions
         self._logins = logins or Logins(sessions)
         self._certificates = certificates
@@ -170,7 +174,7 @@ class PostgresServer:
                 exchange = Exchange(stream, reader, share)
                 self._exchanges.add(exchange)
                 with exchange.scope:
-                    await PostgresConnection(exchange, session).serve()
+                    await PostgresConnection(exchange, session, self._switchboard).serve()
                 if exchange.scope.cancelled_caught:
                     why = _TERMINATED
         except trio.Cancelled:

@@ -92,7 +92,7 @@ class PostgresSession:
     def __init__(self, sessions: SessionPort, user: str, random: Random, client_host: str = "") -> None:
         self._sessions = sessions
         self._user = user
-        self._connection = sessions.connect(user)
+        self.connection = sessions.connect(user)
         self._id = random.randbytes(16)
         self._sequence = 0
         self._replies: deque[StatementReply] = deque()
@@ -105,10 +105,12 @@ class PostgresSession:
         self._told: Mapping[str, str] = {}
         self._wake: Callable[[], None] = lambda: None
         self._stop = self._wake
-        self._connection.on_signal, self._connection.client_host = self._on_signal, client_host
+        self.connection.on_signal, self.connection.client_host = self._on_signal, client_host
         self.driver_statements: DriverStatements = tuple
-        self._connection.driver_statements = self._list_statements
+        self.connection.driver_statements = self._list_statements
         self.is_listening = False
+        self.has_signals = False
+        """Whether the session has ever sent a signal. Most never do."""
         self.ended: ErrorInfo | None = None
         """Why the node wants the connection closed."""
 
@@ -143,7 +145,7 @@ class PostgresSession:
     @property
     def pid(self) -> int:
         """The session's process id, once it has run a statement."""
-        return self._connection.pid
+        return self.connection.pid
 
     def follow_signals(self, *, wake: Callable[[], None], stop: Callable[[], None]) -> None:
         """From now on, call `wake` when notifications have arrived, and `stop` when the connection must end."""
@@ -155,14 +157,14 @@ class PostgresSession:
         return self.driver_statements()
 
     def _on_signal(self, signal: Signal) -> None:
-        self.ended = self.ended or signal.ended
+        self.ended, self.has_signals = self.ended or signal.ended, True
         (self._wake if self.ended is None else self._stop)()
 
     def take_notifications(self) -> list[Notification]:
         """The notifications that have arrived. None are taken while a statement runs or a transaction is open."""
         if self.is_running or self.is_in_transaction:
             return []
-        signals = [signal for _, signal in self._connection.take_signals()]
+        signals = [signal for _, signal in self.connection.take_signals()]
         if signals:
             self.is_listening = signals[-1].is_listening
         return [notification for signal in signals for notification in signal.notifications]
@@ -170,7 +172,7 @@ class PostgresSession:
     def cancel(self) -> None:
         """Cancel the statements that run or wait, if there are any. Their final replies still follow."""
         unanswered = range(self._answered + 1, self._sequence + 1)
-        self._connection.submit([CancelRequest(self._id, sequence) for sequence in unanswered])
+        self.connection.submit([CancelRequest(self._id, sequence) for sequence in unanswered])
 
     async def pass_over(self) -> None:
         """Cancel the statements that run or wait, and drop their replies."""
@@ -220,7 +222,35 @@ class PostgresSession:
             known_columns=known_columns,
             at_start=at_start,
         )
-        self._connection.submit([request])
+        self.connection.submit([request])
+
+    def request(self, sql: str, parameters: Row, types: TypeNames, known: tuple[ColumnInfo, ...]) -> StatementRequest:
+        """Like `start` while no statement runs, but the caller submits the request."""
+        self._sequence = sequence = self._sequence + 1
+        return StatementRequest(
+            self._id, sequence, sql, parameters, NO_TIMEOUT_MS, False, 0, parameter_types=types, known_columns=known
+        )
+
+    def accept(self, reply: StatementReply, status: TransactionStatus) -> bool:
+        """Take a final reply that has not come from `next_reply`, unless there is more to tell than its result."""
+        settings = reply.reported or _AT_FIRST
+        if self.has_signals or (settings is not self._settings and settings != self._settings):
+            return False
+        self._answered, self._status, self._settings = reply.sequence, status, settings
+        return True
+
+    def put_back(self, reply: StatementReply) -> None:
+        """Let `next_reply` return this reply next."""
+        self._replies.appendleft(reply)
+
+    async def unchecked_reply(self) -> StatementReply:
+        """The next reply, for `accept` or `put_back`. Raises `ShuttingDownError`."""
+        while not self._replies:
+            replies = await self.connection.replies()
+            if not replies:
+                raise ShuttingDownError.of_node()
+            self._replies.extend(replies)
+        return self._replies.popleft()
 
     async def next_reply(self) -> StatementReply:
         """The next reply to the statement.
@@ -229,12 +259,7 @@ class PostgresSession:
             StatementFailed: the final reply is an error.
             ShuttingDownError: the node is stopping. No more replies follow.
         """
-        while not self._replies:
-            replies = await self._connection.replies()
-            if not replies:
-                raise ShuttingDownError.of_node()
-            self._replies.extend(replies)
-        reply = self._replies.popleft()
+        reply = await self.unchecked_reply()
         if reply.is_final:
             self._answered = reply.sequence
             if reply.transaction is not None:
@@ -324,7 +349,7 @@ class PostgresSession:
 
     def close(self) -> None:
         """End the session."""
-        self._connection.close()
+        self.connection.close()
 
 
 _AT_FIRST: Final = {name: SETTINGS[name].default for name in REPORTED}

@@ -9,6 +9,8 @@ from typing import Final, Protocol, TypeAlias
 
 import trio
 
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.ports import Diverted
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import SessionId
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
@@ -44,6 +46,9 @@ class Connection(Protocol):
 
     overflow: list[StatementReply]
     """Replies from `post` that wait because the client reads too slowly."""
+
+    diversion: Inbox[Diverted] | None
+    """See `ClientConnection.diversion`. Instead of calling `post`, the node may send the reply there."""
 
     @property
     def user(self) -> str:
@@ -101,6 +106,7 @@ class FrontConnection:
         self.on_signal: Callable[[Signal], None] | None = None
         self._signals: list[tuple[SessionId, Signal]] = []
         self._signal_bytes = 0
+        self.diversion: Inbox[Diverted] | None = None
 
     # --- the transport's side ----------------------------------------------------------------------------------------
 
@@ -164,6 +170,10 @@ class FrontConnection:
 
         A cancellation does not interrupt this wait for a final reply, because every statement needs one.
         """
+        if self.diversion is not None and reply.is_final:
+            self.diversion.post([(self, reply)])
+            return
+        self._end_diversion()
         try:
             if reply.is_final:
                 await self._put_final(reply)
@@ -171,6 +181,11 @@ class FrontConnection:
                 await self._put_part(reply)
         except trio.ClosedResourceError:
             return
+
+    def _end_diversion(self) -> None:
+        if self.diversion is not None:
+            self.diversion.post([(self, None)])
+            self.diversion = None
 
     def post(self, reply: StatementReply) -> None:
         """See `Connection.post`."""
@@ -221,6 +236,7 @@ class FrontConnection:
         """Answer a statement with an error, without passing it to a session."""
         if not isinstance(request, StatementRequest):
             return
+        self._end_diversion()
         reply = StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error))
         try:
             self._replies.send_nowait(reply)
@@ -234,4 +250,5 @@ class FrontConnection:
     def shut(self) -> None:
         """Accept no more replies. Waiting ones can still be read."""
         self._closed = True
+        self._end_diversion()
         self._replies.close()

@@ -92,6 +92,7 @@ class OpenSession:
         seat: for a statement that takes turns with others, or a transaction that holds much memory; see `turns`.
         waits: how many ms the statement has waited, by what for; only if slow statements are logged.
         effect: what the running statement waits for, or has last waited for.
+        is_holding: whether the last statement has left a transaction or a cursor open.
         sending: the interruption of a statement that waits for its client to read a part of its result.
     """
 
@@ -120,6 +121,8 @@ class OpenSession:
         self.waits: Counter[str] = Counter()
         self.sending: Interruption | None = None
         self.effect: object = None
+        self.is_holding = False
+        self._data = session.data
         self._rows = 0
         self._sqlstate: str | None = None
         self._is_running = False
@@ -141,12 +144,12 @@ class OpenSession:
         if self._ending is not None:
             self.release_idle(now)
         self.started, self._rows, self._sqlstate, self._is_running = now, 0, None, True
-        if not self.session.holds_view:
+        if (block := self._data.block) is None or not block.holds_view:
             self.view_deadline = inf
 
     def deadline(self, request: StatementRequest) -> float:
         """When the statement must end, by the limits of its client, its session and the node."""
-        own_ms = self.session.data.timeout_ms
+        own_ms = self._data.state.settings.statement_timeout_ms
         limit_s = (self.timeouts.statement_s if own_ms is None else own_ms / 1000) or inf
         return self.started + min(request.timeout_ms / 1000, limit_s)
 
@@ -156,7 +159,7 @@ class OpenSession:
 
     def send_releases(self) -> None:
         """Send the locks that the session has released. Call this before the session waits or replies."""
-        locks = self.session.data.locks
+        locks = self._data.locks
         if locks.releases:
             self._access.unlock(locks.releases)
             locks.releases = []
@@ -184,11 +187,12 @@ class OpenSession:
             self.waits.clear()
         if session.data.advisory.is_used:
             session.data.settle_advisory_locks()
-        if session.is_holding:
+        self.is_holding = session.is_holding
+        if self.is_holding:
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
             self._give_back()
         else:
-            self._ending = None
+            self._ending, self._idle_deadline = None, inf
             if self.seat is not None:
                 self._give_back()
         self.send_releases()
@@ -197,11 +201,11 @@ class OpenSession:
 
     def idle_until(self) -> float:
         """When `release_idle` has something to do."""
-        if not self.session.is_holding:
+        if (block := self._data.block) is None and not self._data.cursors:
             return inf
         if self._ending is not None:
             return self.started
-        return min(self._idle_deadline, self.view_deadline if self.session.holds_view else inf)
+        return min(self._idle_deadline, self.view_deadline) if block and block.holds_view else self._idle_deadline
 
     def release_idle(self, now: float) -> None:
         """Release what an idle session must not hold any longer."""

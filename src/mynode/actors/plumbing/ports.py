@@ -12,6 +12,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol, TypeAlias
 
 from mynode.actors.plumbing.errand_messages import ErrandMessage
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
@@ -22,7 +23,7 @@ from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
-from mynode.session.api import DriverStatements, KnownMembers, SessionRequest, StatementReply
+from mynode.session.api import DriverStatements, KnownMembers, SessionRequest, StatementReply, StatementRequest
 from mynode.session.batch_messages import BatchMessage
 from mynode.session.signals import Signal
 from mynode.transactions.lock_messages import LockMessage
@@ -36,6 +37,10 @@ class NodeIdentity(Frozen):
 
 
 # --- SQL -------------------------------------------------------------------------------------------------------------
+
+
+Diverted: TypeAlias = list[tuple[object, StatementReply | None]]
+"""Connections, each with the only reply to its statement, or with None if `ClientConnection.replies` has news."""
 
 
 class ClientConnection(Protocol):
@@ -52,6 +57,9 @@ class ClientConnection(Protocol):
 
     on_signal: Callable[[Signal], None] | None
     """If set, this announces signals for `take_signals`. Otherwise `replies` returns them; see `Signal.replies`."""
+
+    diversion: Inbox[Diverted] | None
+    """If set, one statement runs at a time, and its reply goes here if it is the only one. Otherwise this ends."""
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
         """Take the waiting signals, in order."""
@@ -80,6 +88,9 @@ class SessionPort(Protocol):
 
         Without a quorum, a `fresh` call waits or raises a `MyNodeError`.
         """
+
+    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
+        """Like `ClientConnection.submit`, for one statement of each of many connections."""
 
     def connect(self, user: str, *, with_members: bool = False) -> ClientConnection:
         """Open a client connection for an authenticated user.

@@ -1,0 +1,119 @@
+"""The prepared statements of PostgreSQL's protocol, and how their parameters are read."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import chain, repeat
+from typing import TYPE_CHECKING, Final
+
+from mynode.base.sql_errors import ParameterCountError
+from mynode.postgres.copying import is_copy
+from mynode.postgres.formats import bound_types, decoder, spread, type_name_of
+from mynode.postgres.kept_memory import ENTRY_BYTES
+from mynode.postgres.requests import Bind
+from mynode.postgres.session import first_word
+from mynode.session.api import ColumnInfo, TypeNames, Value
+from mynode.values.types import UNKNOWN, SqlType, type_of_oid
+
+if TYPE_CHECKING:
+    from mynode.postgres.rounds import Codec
+
+DECODERS_KEPT: Final = 128
+"""A statement with more parameters does not remember how to read them."""
+FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
+_RUN_AHEAD: Final = frozenset(("SELECT", "INSERT", "UPDATE", "DELETE", "VALUES", "WITH"))
+_SETS: Final = re.compile("set_config", re.IGNORECASE)
+"""A query can call this function, for example to set the time zone in which later parameters are read."""
+
+
+def is_ordinary(sql: str) -> bool:
+    """Whether the statement concerns only the session, and not the protocol."""
+    return bool(sql.strip()) and FORGETS.match(sql) is None and not is_copy(sql)
+
+
+@dataclass
+class Statement:
+    """A statement that `Parse` has prepared.
+
+    Attributes:
+        declared: the oids of the types that the client has declared for the parameters; 0 where the server decides.
+        description: the type oids of all parameters, and the columns, after the session was asked for them.
+        used: how many of these parameters the statement has. A client can declare more, and then sends values for them.
+        inferred: the types of these, as the session has described them.
+        known_columns: the columns that were last described to the client. Drivers remember them.
+        codec: that of its last round. It depends on `description`.
+    """
+
+    sql: str
+    declared: tuple[int, ...] = ()
+    description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
+    used: int | None = None
+    inferred: tuple[SqlType, ...] = ()
+    known_columns: tuple[ColumnInfo, ...] = ()
+    codec: Codec | None = None
+    layout: object = None
+    decoders: Sequence[Callable[[bytes], Value]] = ()
+    """For the parameters of the last `Bind`, and of any other with the same `layout`."""
+
+    @classmethod
+    def prepared(cls, sql: str, declared: tuple[int, ...]) -> Statement:
+        """A new statement. Raises `FeatureNotSupportedError` for an unknown type."""
+        for oid in declared:
+            type_name_of(oid)
+        # Connection pools send an empty statement, `;` or a comment to test a connection.
+        return cls(sql, declared, None if sql.strip() else ((), ()))
+
+    @cached_property
+    def can_run_ahead(self) -> bool:
+        """Whether the statement has no effect on how later requests are read."""
+        return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
+
+    @property
+    def kept_bytes(self) -> int:
+        """Its approximate size in memory."""
+        return ENTRY_BYTES + len(self.sql)
+
+    @property
+    def parameter_types(self) -> TypeNames:
+        """The types that the client knows for the parameters.
+
+        The statement runs with them, so that the results have the described types.
+        """
+        return bound_types(self.declared if self.description is None else self.description[0])
+
+    def needs_description(self, bind: Bind) -> bool:
+        """Whether `decoders_for` needs a description that the statement does not have yet."""
+        return self.description is None and self._lacks_types(spread(bind.formats, len(bind.values), "parameter"))
+
+    def _lacks_types(self, formats: Sequence[int]) -> bool:
+        oids = self.declared
+        has_more = bool(oids) and f"${len(oids)}" not in self.sql
+        return has_more or (any(formats) and (len(oids) < len(formats) or not all(map(type_of_oid, oids))))
+
+    def decoders_for(self, bind: Bind) -> Sequence[Callable[[bytes], Value]]:
+        """What reads each of these parameters. Raises `ProtocolViolationError` or `ParameterCountError`."""
+        layout = (bind.formats, len(bind.values), bind.result_formats, self.description)
+        if self.layout == layout:
+            return self.decoders
+        formats, oids = spread(bind.formats, len(bind.values), "parameter"), self.declared
+        if self.description is not None:
+            if len(bind.result_formats) > 1 and self.description[1]:
+                spread(bind.result_formats, len(self.description[1]), "result")
+            if self._lacks_types(formats):
+                oids = self.description[0]
+        if any(formats) and len(oids) != len(formats):
+            raise ParameterCountError(
+                f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"
+            )
+        decoders = [
+            decoder(type_of_oid(oid) or (inferred if format_ else UNKNOWN), format_)
+            for oid, inferred, format_ in zip(
+                chain(oids, repeat(0)), chain(self.inferred, repeat(UNKNOWN)), formats, strict=False
+            )
+        ]
+        if len(bind.values) + len(bind.result_formats) <= DECODERS_KEPT:
+            self.layout, self.decoders = layout, decoders
+        return decoders

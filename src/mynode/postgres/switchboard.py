@@ -1,0 +1,158 @@
+"""Serves the rounds (`postgres.rounds`) of many connections at once, without waking their tasks.
+
+    sockets ── one poll ─► requests ── one message ─► rpc_front ── one message ─► replies ─► sockets
+
+Waking a connection's task for a request, and again for its reply, costs more than a short statement does. So a task
+whose client sends rounds lends its connection to the switchboard, and sleeps until something else happens.
+"""
+
+from __future__ import annotations
+
+import os
+import selectors
+from contextvars import copy_context
+
+import structlog
+import trio
+
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.ports import ClientConnection, Diverted, SessionPort
+from mynode.base.limits import MAX_SESSIONS
+from mynode.postgres.exchange import RECEIVE_BYTES
+from mynode.postgres.rounds import Rounds
+from mynode.session.api import StatementReply, StatementRequest
+
+log = structlog.get_logger(__name__)
+
+
+class Line:
+    """A connection while the switchboard has it. Afterwards, it says what is left for the connection's task to do.
+
+    Attributes:
+        context: the session's settings, by which values are read and written.
+        is_running: whether a round has not been answered.
+        received: bytes that are not a round.
+        reply: the first reply to the running round, unless it comes from the connection.
+        unsent: replies that the socket has not taken.
+    """
+
+    __slots__ = (
+        *("back", "connection", "context", "descriptor", "is_polled", "is_running"),
+        *("received", "reply", "rounds", "unsent"),
+    )
+
+    def __init__(self, descriptor: int, connection: ClientConnection, rounds: Rounds) -> None:
+        self.descriptor, self.connection, self.rounds = descriptor, connection, rounds
+        self.context = copy_context()
+        self.back: Reply[Line] = Reply()
+        self.is_polled = self.is_running = False
+        self.received = self.unsent = b""
+        self.reply: StatementReply | None = None
+
+
+class Switchboard:
+    """Works while `run` runs.
+
+    Invariants: `_lines` has the connections whose tasks wait in `serve`. One that is not polled is running a round, and
+    goes back to its task after that.
+    """
+
+    def __init__(self, sessions: SessionPort) -> None:
+        self._sessions = sessions
+        self._selector = selectors.DefaultSelector()
+        self._inbox: Inbox[Diverted] = Inbox(2 * MAX_SESSIONS)
+        self._lines: dict[object, Line] = {}
+
+    async def run(self) -> None:
+        """Run until cancelled, which must not be before the callers of `serve` are."""
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._write)
+                await self._read()
+        finally:
+            for line in list(self._lines.values()):
+                self._give_back(line)
+            self._selector.close()
+
+    async def serve(self, line: Line) -> None:
+        """Take an idle connection, and return when its task is needed."""
+        self._selector.register(line.descriptor, selectors.EVENT_READ, line)
+        self._lines[line.connection] = line
+        line.is_polled, line.connection.diversion = True, self._inbox
+        try:
+            await line.back.arrived()
+        finally:
+            self._give_back(line)
+
+    def recall(self, line: Line) -> None:
+        """Let `serve` return as soon as no round runs."""
+        if not line.is_running:
+            self._give_back(line)
+        elif line.is_polled:
+            line.is_polled = False
+            self._selector.unregister(line.descriptor)
+
+    def _give_back(self, line: Line) -> None:
+        if not line.back.is_answered:
+            if line.is_polled:
+                line.is_polled = False
+                self._selector.unregister(line.descriptor)
+            del self._lines[line.connection]
+            line.connection.diversion = None
+            line.back.answer(line)
+
+    async def _read(self) -> None:
+        selector, descriptor = self._selector, self._selector.fileno()
+        while True:
+            await trio.lowlevel.wait_readable(descriptor)
+            statements: list[tuple[ClientConnection, StatementRequest]] = []
+            for key, _ in selector.select(0):
+                line: Line = key.data
+                if line.is_running or (request := self._receive(line)) is None:
+                    self.recall(line)
+                else:
+                    line.is_running = True
+                    statements.append((line.connection, request))
+            if statements:
+                self._sessions.submit_each(statements)
+
+    @staticmethod
+    def _receive(line: Line) -> StatementRequest | None:
+        try:
+            data = os.read(line.descriptor, RECEIVE_BYTES)
+        except OSError:  # The task reads again, and reports a broken connection in its usual way.
+            return None
+        try:
+            request = line.context.run(line.rounds.request, data)
+        except Exception:  # If it comes again in the task, it ends only this connection.
+            log.exception("internal error")
+            request = None
+        if request is None:
+            line.received = data
+        return request
+
+    async def _write(self) -> None:
+        lines = self._lines
+        while True:
+            for answers in await self._inbox.drain():
+                for connection, reply in answers:
+                    line = lines.get(connection)
+                    if line is not None and not (reply is not None and self._send(line, reply) and line.is_polled):
+                        self._give_back(line)
+
+    @staticmethod
+    def _send(line: Line, reply: StatementReply) -> bool:
+        try:
+            data = line.context.run(line.rounds.answer, reply)
+        except Exception:  # as in `_receive`
+            log.exception("internal error")
+            data = None
+        if data is None:
+            line.reply = reply
+            return False
+        line.is_running = False
+        try:
+            line.unsent = data[os.write(line.descriptor, data) :]
+        except OSError:
+            line.unsent = data
+        return not line.unsent

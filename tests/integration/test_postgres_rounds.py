@@ -1,0 +1,116 @@
+"""Rounds, with and without the switchboard, get the same bytes as requests that are read one by one."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from random import Random
+from struct import pack
+
+import pytest
+import trio
+from trio.testing import wait_all_tasks_blocked
+
+from mynode.embedded import open_embedded
+from mynode.postgres.rounds import Rounds
+from mynode.postgres.server import PostgresServer
+from mynode.postgres.switchboard import Switchboard
+from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query
+
+READY = b"Z\0\0\0\5"
+START = pack("!ii", 21, 196_608) + b"user\0mynode\0\0"
+
+
+def bound(statement: str, *values: bytes | None, formats: int = 0, after: bytes = b"") -> bytes:
+    fields = [pack("!i", -1) if value is None else pack("!i", len(value)) + value for value in values]
+    head = f"\0{statement}\0".encode() + pack("!hhh", 1, formats, len(values))
+    return message(b"B", head, *fields, pack("!hh", 1, formats), after) + go_on() + SYNC
+
+
+def unnamed(sql: str, *values: str, describes: bool = True) -> bytes:
+    return parse(sql) + execute(*values, describes=describes) + SYNC
+
+
+EXCHANGES = [
+    query("CREATE TABLE t (id int PRIMARY KEY, v text, at timestamptz DEFAULT '2020-01-01 00:00+00')"),
+    parse("INSERT INTO t VALUES ($1, $2) RETURNING at", "add") + parse("SELECT * FROM t WHERE id = $1", "get") + SYNC,
+    *(bound("add", b"%d" % id_, value) for id_, value in enumerate((b"a", None, "é".encode(), b"", b"\xff", b"\0"))),
+    *(bound("add", b"1", b"again"), bound("add", b"x", b""), bound("add", b"7"), bound("missing")),
+    *(bound("get", pack("!i", id_), formats=1) for id_ in (0, 1, 2, 9)),
+    *(bound("get", b"\1", formats=1), bound("get", b"1", after=b"?"), bound("get", b"1", formats=2)),
+    *(execute(str(id_), statement="get", describes=True) + SYNC for id_ in (0, 1, 2)),
+    *(query("SET timezone = 'Asia/Tokyo'"), bound("get", b"1"), bound("get", b"2")),
+    *(unnamed("SELECT $1::timestamptz, id FROM t;", f"2021-0{month}-01") for month in (1, 2, 0, 3)),
+    execute("2021-04-01") + SYNC,
+    *(query(sql) for sql in ("SELECT 1", "  SELECT x", "SELECT 2; ", "-- c\nSELECT y;", "", ";", "SELECT FROM t")),
+    execute("2021-04-01") + SYNC,
+    *(unnamed(sql) for sql in ("SELECT FROM t WHERE false", "", "SELECT 1; SELECT 2", "DROP TABLE IF EXISTS u")),
+    *(query("BEGIN"), bound("get", b"1"), bound("get", b"2"), go_on() + SYNC, message(b"D", b"P\0") + SYNC),
+    *(unnamed("DELETE FROM t WHERE id = $1", "0"), unnamed("DELETE FROM t WHERE id = $1", "3"), go_on() + SYNC),
+    *(bound("get", b"1"), query("COMMIT"), go_on() + SYNC),
+    *(query("BEGIN"), execute("1", statement="get", portal="p") + SYNC, query("COMMIT"), query("BEGIN")),
+    *(go_on("p") + SYNC, query("ROLLBACK")),
+    *(query("SELECT 1"), query("SELECT i, repeat('x', 300) FROM generate_series(1, 3000) i"), query("SELECT 1")),
+    *(bound("get", b"1"), query("ALTER TABLE t ADD w int"), bound("get", b"1"), bound("get", b"1")),
+    *(query("SELECT 1"), query("DEALLOCATE get"), bound("get", b"1"), query("COPY (SELECT 1) TO STDOUT")),
+    *(query("SELECT 1"), query("SELECT 1") + query("SELECT 2"), query("SELECT 3")),
+]
+
+
+@asynccontextmanager
+async def connected(directory: Path, *, lends: bool) -> AsyncIterator[tuple[PostgresServer, trio.SocketStream]]:
+    async with open_embedded(directory) as transport, trio.open_nursery() as nursery:
+        switchboard = Switchboard(transport.sessions)
+        nursery.start_soon(switchboard.run)
+        server = PostgresServer(transport.sessions, Random(1), switchboard=switchboard if lends else None)
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            client = await trio.open_tcp_stream(*listener.getsockname())
+            accepted = trio.socket.from_stdlib_socket(listener.accept()[0])
+        accepted.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4_096)
+        nursery.start_soon(server.serve, trio.SocketStream(accepted))
+        async with client:
+            with trio.fail_after(60):
+                await answer(client, START)
+                yield server, client
+        nursery.cancel_scope.cancel()
+
+
+async def answer(client: trio.SocketStream, data: bytes) -> bytes:
+    await client.send_all(data)
+    received, count = b"", 2 if data.count(b"Q\0\0\0") == 2 else 1
+    while received.count(READY) < count or not received[:-1].endswith(READY):
+        received += await client.receive_some() or pytest.fail(f"the connection has ended after {received!r}")
+    return received
+
+
+async def answers(directory: Path, *, lends: bool) -> list[bytes]:
+    async with connected(directory, lends=lends) as (_, client):
+        return [await answer(client, data) for data in EXCHANGES]
+
+
+async def test_rounds_are_answered_like_single_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    sent, send = [], Switchboard._send
+    monkeypatch.setattr(Switchboard, "_send", staticmethod(lambda *both: sent.append(send(*both)) or sent[-1]))
+    lent, kept = await answers(tmp_path / "lent", lends=True), await answers(tmp_path / "kept", lends=False)
+    assert min(sent.count(True), sent.count(False)) > 5
+    monkeypatch.setattr(Rounds, "request", lambda *_: None)
+    assert lent == kept == await answers(tmp_path / "single", lends=False)
+
+
+async def test_a_client_that_reads_slowly_gets_its_whole_result(tmp_path: Path) -> None:
+    async with connected(tmp_path, lends=True) as (_, client):
+        await answer(client, query("SELECT 1"))
+        assert (await answer(client, query("SELECT repeat('x', 300000)"))).count(b"x") == 300_000
+        assert b"SELECT 1" in await answer(client, query("SELECT 1"))
+
+
+async def test_a_stopping_node_answers_the_running_round_first(tmp_path: Path) -> None:
+    async with connected(tmp_path, lends=True) as (server, client):
+        await answer(client, query("SELECT 1"))
+        await client.send_all(query("SELECT pg_sleep(0.05), 'last'"))
+        await wait_all_tasks_blocked()
+        await server.stop()
+        received = b"".join([data async for data in client])
+        assert received.index(b"last") < received.index(READY) < received.index(b"57P01")
