@@ -7,6 +7,7 @@
 | indexes   | a query answers the same with the indexes as without them                                          |
 | rules     | a query answers the same with all rules of the optimizer as without any one of them                |
 | similar   | a text that differs from earlier ones only in literals answers as if it were the first             |
+| spills    | a query answers the same if all its operators spill to disk                                        |
 
 NoREC and TLP are those of SQLancer (Rigger and Su, "Detecting Optimization Bugs in Database Engines via
 Non-Optimizing Reference Engine Construction", ESEC/FSE 2020; "Finding Bugs in Database Systems via Query
@@ -30,6 +31,7 @@ from mynode.sql.optimizer.optimizer import ALL_RULES
 from mynode.values.types import Row
 from tests.support.postgres_queries import PostgresQueryGenerator
 from tests.support.random_cases import Mismatch, Tally, bag, command
+from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_generator import INSERT, SqlGenerator
 from tests.support.sql_queries import TABLE, Kind
@@ -87,6 +89,7 @@ class Case:
             self._indexes,
             self._rules,
             self._similar,
+            self._spills,
         )
         for _ in range(CHECKS_PER_CASE):
             check = self._random.choice(checks)
@@ -160,6 +163,13 @@ class Case:
             self._tally.statements += 2
             self._equal(_answer(self._database, sql), _answer(other, sql), sql)
             sql = _LITERAL.sub(lambda _: self._random.choice(_LITERALS), sql)
+
+    def _spills(self) -> None:
+        sql = self._query()
+        self._tally.statements += 2
+        expected = bag(self._database.rows(sql))
+        with spilling(0):
+            self._equal(expected, bag(self._database.rows(sql)), f"spilled: {sql}")
 
     def _query(self) -> str:
         if self._random.random() < 0.3:

@@ -24,9 +24,9 @@ from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedErro
 from mynode.session.api import ColumnInfo, Row
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import Execution, Memory
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax.ast import DeclareCursor, FetchFrom
-from mynode.values.sizes import estimated_bytes
 
 KEPT_UNASKED_BYTES: Final = 1 * MIB
 """With neither SCROLL nor NO SCROLL, FETCH can go backwards as long as the rows need at most this much memory."""
@@ -51,7 +51,6 @@ class Cursor:
     __slots__ = (
         "_end",
         "_kept",
-        "_kept_bytes",
         "_memory",
         "_passed",
         "_position",
@@ -67,8 +66,7 @@ class Cursor:
         self.scrolls: bool | None = False
         self._run: Execution | None = run
         self._memory = memory
-        self._kept: list[Row] = []
-        self._kept_bytes = 0
+        self._kept: Spool[Row] = Spool(memory)
         self._passed = 0
         self._position = 0
         self._end: MyNodeError | None = None
@@ -83,9 +81,7 @@ class Cursor:
         run, self._run = self._run, None
         if run is not None:
             run.close()
-        self._kept.clear()
-        self._memory.release(self._kept_bytes)
-        self._kept_bytes = 0
+        self._kept.close()
 
     def end(self, why: MyNodeError) -> None:
         """The remaining rows can no longer be read, and FETCH raises `why`. If all rows are here, nothing changes."""
@@ -94,9 +90,7 @@ class Cursor:
             self._end = why
 
     def keep_all(self) -> None:
-        """Read all rows, so that the cursor no longer needs a view. Raises the query's errors, and
-        `QueryMemoryError`.
-        """
+        """Read all rows, so that the cursor no longer needs a view. Raises the errors of the query and of a `Spool`."""
         while self._take():
             pause_if_due()
 
@@ -174,31 +168,24 @@ class Cursor:
         if self._run is None:
             return False
         try:
-            batch = next(self._run)
+            self._kept.add(next(self._run))
         except StopIteration:
             self._run = None
             return False
         except BaseException:
             self.end(OperationRefusedError("the cursor cannot be run: its query has failed"))
             raise
-        self._kept_bytes += self._memory.keep(batch)
-        self._kept += batch
         return True
 
     def _forget(self) -> None:
         """Free the rows before the position if FETCH cannot go back to them."""
-        if self.scrolls or (self.scrolls is None and self._kept_bytes <= KEPT_UNASKED_BYTES):
+        if self.scrolls or (self.scrolls is None and self._kept.size_bytes <= KEPT_UNASKED_BYTES):
             return
         self.scrolls = False
         passed = self._position - 1 - self._passed
-        if passed < ROWS_PER_BATCH and self._kept_bytes <= KEPT_UNASKED_BYTES:
+        if passed < ROWS_PER_BATCH and self._kept.size_bytes <= KEPT_UNASKED_BYTES:
             return  # freeing only a few rows at a time would be slow
-        freed = estimated_bytes(self._kept[:passed])
-        del self._kept[:passed]
-        self._passed += passed
-        freed = min(freed, self._kept_bytes)
-        self._kept_bytes -= freed
-        self._memory.release(freed)
+        self._passed += self._kept.forget(passed)
 
     def _check_kept(self, passed: int) -> None:
         if self.scrolls is False or passed < self._passed:

@@ -491,6 +491,7 @@ class Builder:
             case plan.AnyRow():
                 asking = subqueries.any_row()
             case plan.AnyMatch(operands, compare):
+                self._keeps_rows = True
                 operands_of = Compiler(node.input.columns).rows(None, operands)
                 if len(operands) > 1:
                     asking = subqueries.member_row(operands_of)

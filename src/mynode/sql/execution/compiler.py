@@ -31,6 +31,7 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     PlanColumn,
+    is_volatile,
 )
 from mynode.values.compare import order_key_for
 from mynode.values.types import INTEGERS, SHORT_TYPES, WITH_NAN, Row, Value, is_comparable
@@ -150,6 +151,8 @@ class Compiler:
 
         With many small groups, this is faster than `groups`.
         """
+        if any(map(is_volatile, keys)):  # The keys of spilled rows are computed twice.
+            return None
         lines = [f"  k = {self._key(keys)}", "  s = find(k)", "  if s is None: s = add(k)"]
         for ordinal, call in enumerate(calls):
             if call.aggregate.inline is None or call.distinct or call.order or call.second is not None:

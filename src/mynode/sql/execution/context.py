@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -51,10 +51,14 @@ class Memory(Struct):
     held_bytes: int = 0
     _file: BlockFile | None = None
 
-    def must_spill(self, own_bytes: int) -> bool:
-        """Whether an operator that holds this much must go on with the temporary file."""
+    def must_spill(self, own_bytes: int, *, is_reused: bool = False) -> bool:
+        """Whether an operator that holds this much must go on with the temporary file.
+
+        Args:
+            is_reused: it searches the same rows again for each outer row, so `work_mem` does not apply.
+        """
         allowed = allowance()
-        if own_bytes > allowed.work_bytes:
+        if own_bytes > allowed.work_bytes and not is_reused:
             return allowed.files is not None
         is_full = self.held_bytes > allowed.total_bytes
         return is_full and own_bytes * _SMALLEST_SHARE > self.work_bytes and allowed.files is not None
@@ -123,6 +127,13 @@ class Memory(Struct):
         self.held_bytes -= size_bytes
 
 
+class Closable(Protocol):
+    """Something that holds rows in the temporary file."""
+
+    def close(self) -> None:
+        """Free the rows. Raises nothing."""
+
+
 class ExecutionContext(Struct):
     """One execution of a statement.
 
@@ -138,7 +149,7 @@ class ExecutionContext(Struct):
         unsettled: checks of foreign keys that wait for the end of the whole statement; if None, they run at once.
         numbers: for identity columns.
         kept: data that operators keep from one run to the next; each operator uses its own key.
-        held: the lists and dicts of rows in `kept`, which are emptied when the statement is done.
+        held: the lists, dicts and spools of rows in `kept`, which are freed when the statement is done.
         measures: for EXPLAIN ANALYZE, the measurements of the plan's nodes, by their `id()`.
         stopwatch: for EXPLAIN ANALYZE, returns a time in seconds.
         settings: the session's settings, for `current_setting` and `set_config`.
@@ -159,7 +170,7 @@ class ExecutionContext(Struct):
     unsettled: list[Callable[[], None]] | None = None
     numbers: Numbers = field(default_factory=lambda: Numbers(NumberPool()))
     kept: dict[object, Any] = field(default_factory=dict)
-    held: list[list[Row] | dict[Any, list[Row]]] = field(default_factory=list)
+    held: list[list[Row] | dict[Any, list[Row]] | Closable] = field(default_factory=list)
     measures: dict[int, Measure] = field(default_factory=dict)
     stopwatch: Callable[[], float] = perf_counter
     settings: SessionSettings | None = None
@@ -273,7 +284,10 @@ def letting_go(execute: Execute) -> Execute:
             return (yield from execute(context))
         finally:
             for rows in context.held:
-                empty(rows)
+                if isinstance(rows, list | dict):
+                    empty(rows)
+                else:
+                    rows.close()
 
     return run
 

@@ -1,19 +1,33 @@
-"""GROUP BY and DISTINCT, with a dict of the groups or rows seen so far."""
+"""GROUP BY and DISTINCT, with a dict of the groups or rows seen so far.
+
+When the groups outgrow `work_mem`, those in memory go on, and the rows of all others are spread over `partitions`. Each
+partition is then grouped in the same way. Two kinds of aggregates make the groups in memory grow further:
+
+| aggregate                               | when the memory is full                                                    |
+|-----------------------------------------|----------------------------------------------------------------------------|
+| with DISTINCT                           | new values wait in a spool, and go through DISTINCT when the input ends    |
+| collects values, or has ORDER BY        | the rows of all groups are spread; a group goes on with its partition      |
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from itertools import islice
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import closing
+from itertools import compress, islice
 from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import empty, pause_if_due, with_pauses
+from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
+from mynode.sql.execution.partitions import Answering, Entry, Partitions, SpilledTable
 from mynode.sql.execution.runtime import canonical
 from mynode.sql.execution.sort import SortPass, in_order
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Aggregate
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 ValuesFunction: TypeAlias = Callable[[Sequence[Row], ExecutionContext], list[Value]]
@@ -23,6 +37,9 @@ _GROUPED_AT_ONCE: Final = 4_096
 """The number of rows processed without a pause, which takes a few milliseconds."""
 _SMALL_GROUP: Final = 32
 """If groups have fewer rows in a batch, adding rows one by one is faster than grouping the batch first."""
+_DEEPEST: Final = 8
+"""How often rows are spread again. Groups that still share a partition have equal hashes."""
+_PART_BYTES: Final = 200
 _EVERY_ROW: Final[list[Value]] = [True]
 _ONLY_GROUP: Final[Row] = ()
 
@@ -53,28 +70,128 @@ class GroupKey(Frozen):
     accumulate: Accumulate | None
 
 
+_Part: TypeAlias = tuple[Row, list[Row]]
+"""The key of a group, and some of its rows."""
+
+
 class _Groups:
     """The states of the aggregates of each group, and the values that aggregates with DISTINCT have seen.
 
-    The state of an aggregate with ORDER BY is a list of the group's rows, until `take_in_order` processes them.
+    The state of an aggregate with ORDER BY is a list of the group's rows, until `_take_in_order` processes them.
+
+    Args:
+        above: for the groups of a partition, those whose rows were spread.
     """
 
-    __slots__ = ("_context", "_hold", "_seen", "_steps", "by_key")
+    __slots__ = (
+        *("_above", "_collects", "_context", "_depth", "_held_bytes", "_keys", "_seen", "_spread", "_steps"),
+        *("_unsure", "by_key"),
+    )
 
     def __init__(
-        self, steps: Sequence[AggregateStep], context: ExecutionContext, hold: Callable[[Sequence[Row]], None]
+        self,
+        keys: Sequence[GroupKey],
+        steps: Sequence[AggregateStep],
+        context: ExecutionContext,
+        above: _Groups | None = None,
     ) -> None:
         self.by_key: dict[Row, list[Any]] = {}
+        self._keys = keys
         self._steps = steps
         self._context = context
-        self._hold = hold
-        self._seen: dict[tuple[Row, int], set[Value]] = {}
+        self._above = above
+        self._depth: int = 0 if above is None else above._depth + 1
+        self._held_bytes = 0
+        self._seen: dict[tuple[Row, int], set[Value]] = {} if above is None else above._seen
+        self._collects = False
+        self._spread: Partitions | None = None
+        self._unsure: Spool[Row] | None = None
+        """Values of aggregates with DISTINCT that may be new: the ordinal of the aggregate, the value, and the key."""
+
+    def close(self) -> None:
+        self._forget()
+        if self._spread is not None:
+            self._spread.close()
+        if self._unsure is not None:
+            self._unsure.close()
+
+    def _forget(self) -> None:
+        self._context.memory.release(self._held_bytes)
+        self._held_bytes = 0
+        empty(self.by_key)
+        if not self._collects and (self._above is None or not self._above._collects):
+            self._forget_seen()
+
+    def _forget_seen(self) -> None:
+        while self._seen:
+            empty(self._seen.popitem()[1])
+            pause_to_clean_up()
+
+    def _hold(self, rows: Sequence[Row]) -> None:
+        self._held_bytes += self._context.memory.keep(rows)
 
     def new(self, key: Row) -> list[Any]:
         states = self.by_key[key] = [[] if step.order else step.aggregate.initial for step in self._steps]
+        above = self._above
+        while above is not None:
+            if key in above.by_key:
+                states[:] = above.by_key.pop(key)
+            above = above._above
         return states
 
-    def add(self, key: Row, rows: Sequence[Row]) -> None:
+    # --- adding rows --------------------------------------------------------------------------------------------------
+
+    def take(self, batch: list[Row]) -> None:
+        """Add rows of the input."""
+        self._check_room(len(batch))
+        if not self._keys:
+            self._add(_ONLY_GROUP, batch)
+        for key in self._keys:
+            pause_if_due()
+            known = len(self.by_key)
+            if key.accumulate is not None and known * _SMALL_GROUP > len(batch) and self._spread is None:
+                key.accumulate(batch, self._context, self.by_key.get, self.new)
+            else:
+                self._take_parts(key.part(batch, self._context).items(), key)
+            self._hold_new(known)
+
+    def _take_partition(self, parts: Spool[_Part]) -> None:
+        for batch in parts.drain():
+            known = len(self.by_key)
+            self._take_parts(batch, self._keys[0] if len(self._keys) == 1 else None)
+            self._hold_new(known)
+            self._check_room(0)
+
+    def _hold_new(self, known: int) -> None:
+        self._hold(list(islice(reversed(self.by_key), len(self.by_key) - known)) * (1 + len(self._steps)))
+
+    def _check_room(self, more_bytes: int) -> None:
+        memory = self._context.memory
+        if self._spread is not None or self._depth == _DEEPEST or not memory.must_spill(self._held_bytes + more_bytes):
+            return
+        collects = any(step.order or step.aggregate.keeps_values for step in self._steps)
+        if collects and (not self._keys or len(self.by_key) == 1):
+            return  # One group cannot be spread.
+        self._collects = collects
+        self._spread = Partitions(memory, self._depth)
+        self._unsure = None if collects else Spool(memory, spills=True)
+
+    def _take_parts(self, parts: Collection[_Part], key: GroupKey | None) -> None:
+        by_key = self.by_key
+        if self._spread is not None:
+            later = [part for part in parts if self._collects or part[0] not in by_key]
+            size_bytes = estimated_bytes([row for _, rows in later for row in rows]) + _PART_BYTES * len(later)
+            self._spread.add([group for group, _ in later], later, size_bytes)
+            parts = [] if self._collects else [part for part in parts if part[0] in by_key]
+        if key is not None and key.accumulate is not None and (self._depth or self._spread is not None):
+            for batch in in_batches([row for _, rows in parts for row in rows]):
+                key.accumulate(batch, self._context, by_key.get, self.new)
+            return
+        for group, rows in parts:
+            pause_if_due()
+            self._add(group, rows)
+
+    def _add(self, key: Row, rows: Sequence[Row]) -> None:
         states = self.by_key.get(key)
         if states is None:
             states = self.new(key)
@@ -85,12 +202,65 @@ class _Groups:
                 continue
             values = _EVERY_ROW * len(rows) if step.values is None else step.values(rows, self._context)
             if step.distinct:
-                values = _not_seen(values, self._seen.setdefault((key, ordinal), set()))
+                seen = self._seen.get((key, ordinal))
+                if seen is None:
+                    seen = self._seen[key, ordinal] = set()
+                    self._hold([key] * 3)
+                values = _not_seen(values, seen)
+                if self._unsure is not None:
+                    self._unsure.add([(ordinal, value, *key) for value in values])
+                    continue
+                seen.update(values)
             if step.distinct or step.aggregate.keeps_values:
                 self._hold([(value,) for value in values])
             states[ordinal] = step.aggregate.bound_to(self._context).step(states[ordinal], values)
 
-    def take_in_order(self, states: list[Any]) -> None:
+    # --- results ------------------------------------------------------------------------------------------------------
+
+    def results(self) -> Iterator[list[Row]]:
+        """The rows of all groups, after the last row was added."""
+        if self._unsure:
+            self._take_unsure(self._unsure)
+        if not self._collects:
+            yield from self._own_results()
+        if self._spread is not None:
+            if not self._collects:
+                self._forget()
+            for parts in filter(None, self._spread.spools()):
+                with closing(_Groups(self._keys, self._steps, self._context, self)) as groups:
+                    groups._take_partition(parts)
+                    yield from groups.results()
+        if self._collects:
+            yield from self._own_results()
+
+    def _take_unsure(self, unsure: Spool[Row]) -> None:
+        self._forget_seen()
+        for batch in distinct(lambda _: unsure.drain(), lambda rows, _: list(rows))(self._context):
+            found: defaultdict[tuple[Any, Row], list[Value]] = defaultdict(list)
+            for row in batch:
+                found[row[0], row[2:]].append(row[1])
+            for (ordinal, key), values in found.items():
+                states = self.by_key[key]
+                states[ordinal] = self._steps[ordinal].aggregate.bound_to(self._context).step(states[ordinal], values)
+
+    def _own_results(self) -> Iterator[list[Row]]:
+        finish = [step.aggregate.finish for step in self._steps]
+        has_order = any(step.order for step in self._steps)
+        batch: list[Row] = []
+        for key, states in self.by_key.items():
+            if has_order:
+                self._take_in_order(states)
+            batch.append((*key, *[finish_state(state) for finish_state, state in zip(finish, states, strict=True)]))
+            if self._depth and self._seen:
+                for ordinal in range(len(states)):
+                    self._seen.pop((key, ordinal), None)
+            if len(batch) == ROWS_PER_BATCH:
+                pause_if_due()
+                yield batch
+                batch = []
+        yield batch
+
+    def _take_in_order(self, states: list[Any]) -> None:
         """Sort the rows for aggregates with ORDER BY, and process them."""
         for ordinal, step in enumerate(self._steps):
             if step.order:
@@ -103,6 +273,7 @@ class _Groups:
                     values = _EVERY_ROW * len(portion) if step.values is None else step.values(portion, self._context)
                     if step.distinct:
                         values = _not_seen(values, seen)
+                        seen.update(values)
                     states[ordinal] = step.aggregate.bound_to(self._context).step(states[ordinal], values)
 
 
@@ -111,7 +282,7 @@ def grouped(
 ) -> Batches:
     """One row for each group: its key, then the results of the aggregates. Without a key, all rows are one group.
 
-    Groups are returned in the order of their first rows.
+    Groups are returned in the order of their first rows, unless they spill.
 
     Args:
         keys: several if the rows are grouped in several ways. Their groups must have different keys.
@@ -119,35 +290,17 @@ def grouped(
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        with context.memory.holder() as hold:
-            groups = _Groups(steps, context, hold)
-            by_key = groups.by_key
+        groups = _Groups(keys, steps, context)
+        try:
             for key in always:
                 groups.new(key)
-            try:
-                for batch in _larger(source(context)) if keys else source(context):
-                    if not keys:
-                        groups.add(_ONLY_GROUP, batch)
-                    for group_key in keys:
-                        pause_if_due()
-                        known = len(by_key)
-                        _add_by_key(groups, group_key, batch, context, known)
-                        hold(list(islice(reversed(by_key), len(by_key) - known)) * (1 + len(steps)))
-                yield from _results(groups, steps)
-            finally:
-                empty(by_key)
+            for batch in _larger(source(context)) if keys else source(context):
+                groups.take(batch)
+            yield from groups.results()
+        finally:
+            groups.close()
 
     return run
-
-
-def _add_by_key(groups: _Groups, key: GroupKey, batch: Sequence[Row], context: ExecutionContext, known: int) -> None:
-    """Add the rows to their groups. `known` is the number of groups that already exist."""
-    if key.accumulate is not None and known * _SMALL_GROUP > len(batch):
-        key.accumulate(batch, context, groups.by_key.get, groups.new)
-        return
-    for group, rows in key.part(batch, context).items():
-        pause_if_due()
-        groups.add(group, rows)
 
 
 def _larger(batches: Iterator[list[Row]]) -> Iterator[list[Row]]:
@@ -161,25 +314,8 @@ def _larger(batches: Iterator[list[Row]]) -> Iterator[list[Row]]:
     yield waiting
 
 
-def _results(groups: _Groups, steps: Sequence[AggregateStep]) -> Iterator[list[Row]]:
-    finish = [step.aggregate.finish for step in steps]
-    has_order = any(step.order for step in steps)
-    batch: list[Row] = []
-    for key, states in groups.by_key.items():
-        if has_order:
-            groups.take_in_order(states)
-        batch.append((*key, *[finish_state(state) for finish_state, state in zip(finish, states, strict=True)]))
-        if len(batch) == ROWS_PER_BATCH:
-            pause_if_due()
-            yield batch
-            batch = []
-    yield batch
-
-
 def _not_seen(values: Sequence[Value], seen: set[Value]) -> list[Value]:
-    new = [value for value in dict.fromkeys(map(canonical, with_pauses(values))) if value not in seen]
-    seen.update(new)
-    return new
+    return [value for value in dict.fromkeys(map(canonical, with_pauses(values))) if value not in seen]
 
 
 def distinct(source: Batches, key_of: RowsFunction) -> Batches:
@@ -187,17 +323,48 @@ def distinct(source: Batches, key_of: RowsFunction) -> Batches:
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         seen: set[Row] = set()
-        with context.memory.holder() as hold:
-            try:
-                for batch in source(context):
-                    new: list[Row] = []
-                    for key, row in with_pauses(zip(key_of(batch, context), batch, strict=True)):
-                        if key not in seen:
-                            seen.add(key)
-                            new.append(row)
-                    hold(new)
-                    yield new
-            finally:
-                empty(seen)
+        memory, held_bytes = context.memory, 0
+        batches = source(context)
+
+        def unseen() -> Iterator[tuple[list[Row], list[Row]]]:
+            nonlocal held_bytes
+            for batch in batches:
+                keys = key_of(batch, context)
+                is_new = [key not in seen for key in with_pauses(keys)]
+                yield list(compress(batch, is_new)), list(compress(keys, is_new))
+            memory.release(held_bytes)
+            held_bytes = 0
+            empty(seen)
+
+        try:
+            for batch in batches:
+                new = first_rows(batch, key_of(batch, context), seen)
+                held_bytes += memory.keep(new)
+                yield new
+                if memory.must_spill(held_bytes):
+                    with SpilledTable(memory) as table:
+                        for rows, is_first in table.answered(unseen(), Answering(_are_first, remembers_keys=True)):
+                            yield list(compress(rows, is_first))
+        finally:
+            memory.release(held_bytes)
+            empty(seen)
 
     return run
+
+
+def first_rows(rows: list[Row], keys: list[Row], seen: set[Row]) -> list[Row]:
+    """The rows whose keys were not seen before. The keys are added to `seen`."""
+    new = []
+    for key, row in with_pauses(zip(keys, rows, strict=True)):
+        if key not in seen:
+            seen.add(key)
+            new.append(row)
+    return new
+
+
+def _are_first(_: Spool[Entry], keys: Spool[Row]) -> Iterator[bool]:
+    seen: set[Row] = set()
+    for key in keys:
+        yield key not in seen
+        seen.add(key)
+    empty(seen)

@@ -7,24 +7,35 @@ looks up the partners of each row:
     k  a        k=1: (1, x), (1, y)    (1, p, 1, x), (1, p, 1, y)
     1  p        k=3: (3, z)            (2, q, NULL, NULL)
     2  q
+
+If the right side outgrows `work_mem`, the partners are looked up in the temporary file instead (see `partitions`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Final, TypeAlias
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice
+from sys import maxsize
+from typing import Any, Final, TypeAlias, cast
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import empty, pause_if_due, with_pauses
+from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import KeysFunction, PairsFunction, RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
+from mynode.sql.execution.context import Batches, ExecutionContext, Memory, in_batches
+from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, keys_bytes, small_bytes
+from mynode.sql.execution.spool import Spool
 from mynode.sql.plan import ONE_SIDED, JoinKind
-from mynode.values.types import Row, Value
+from mynode.values.sizes import estimated_bytes
+from mynode.values.types import Row
 
 _ALL: Final[Row] = ()
-_PAIRS_AT_ONCE: Final = 8 * ROWS_PER_BATCH
-"""The maximum number of row pairs that one call builds, which takes less than a millisecond."""
+_FEW_PARTNERS: Final = 8
+"""With so many partners for each row, the pairs of a batch are built in less than a millisecond."""
+_MOST_COPIED: Final = 16
+"""A spilled join copies up to so many partners for each left row."""
+_ENTRY_BYTES: Final = 120
+"""The memory for a key's list and its place in the dict."""
 
 
 class JoinSide(Frozen):
@@ -47,84 +58,181 @@ class JoinSide(Frozen):
         """The key of each row."""
         return [_ALL] * len(batch) if self.key_of is None else self.key_of(batch, context)
 
-    def keyed(self, batch: list[Row], context: ExecutionContext) -> Iterator[tuple[Any, Row]]:
-        """Pairs of a key and its row."""
-        pairs = zip(self.keys(batch, context), batch, strict=True)
-        return pairs if self.short_keys else with_pauses(pairs)
+    def hashed(self, batch: list[Row], context: ExecutionContext) -> Iterable[Any]:
+        """The keys, for a loop that hashes them."""
+        keys = self.keys(batch, context)
+        return keys if self.short_keys else with_pauses(keys)
+
+
+Partners: TypeAlias = Iterable[Row] | None
+"""The rows of the right side that have the key of a left row; None if there are none."""
 
 
 class _Table:
     """The rows of a join's right side.
 
     Attributes:
-        rows: all rows. For a full join, each has its number as an additional last value.
-        by_key: the rows whose key is not None.
+        by_key: the rows whose key is not None, unless they are in `spilled`.
         most: the greatest number of rows with the same key.
-        matched: for a full join, the numbers of the rows that have a partner.
-        held_bytes: how much of the statement's memory they use.
+        numbered: for a full join, all rows. Each has its number as an additional last value, also in `by_key`.
+        matched: for a full join, a byte for each row: whether it has a partner.
     """
 
-    __slots__ = ("by_key", "held_bytes", "matched", "most", "rows")
+    __slots__ = ("_held_bytes", "_memory", "by_key", "matched", "most", "numbered", "spilled")
 
-    def __init__(self) -> None:
-        self.rows: list[Row] = []
+    def __init__(self, memory: Memory) -> None:
         self.by_key: dict[Any, list[Row]] = {}
+        self.spilled: SpilledTable | None = None
         self.most = 0
-        self.matched: set[Value] = set()
-        self.held_bytes = 0
+        self.numbered: Spool[Row] | None = None
+        self.matched = bytearray()
+        self._memory = memory
+        self._held_bytes = 0
 
-    def fill(self, side: JoinSide, kind: JoinKind, context: ExecutionContext) -> None:
-        by_key = self.by_key
+    def fill(self, side: JoinSide, kind: JoinKind, context: ExecutionContext, *, only_keys: bool) -> None:
+        by_key, memory = self.by_key, self._memory
+        if kind is JoinKind.FULL:
+            self.numbered = Spool(memory)
         for batch in side.rows(context):
-            self.held_bytes += context.memory.keep(batch)
-            rows = batch
-            if kind is JoinKind.FULL:
-                rows = [(*row, number) for number, row in enumerate(batch, len(self.rows))]
-            self.rows += rows
-            for key, row in side.keyed(rows, context):
+            rows, keys = batch, side.hashed(batch, context)
+            if self.numbered is not None:
+                rows = [(*row, number) for number, row in enumerate(batch, len(self.numbered))]
+                self.numbered.add(rows)
+                self.matched += bytes(len(rows))
+            if only_keys:
+                keys = [key for key in dict.fromkeys(keys) if key not in by_key]
+                rows, size_bytes = [_ALL] * len(keys), keys_bytes(keys)
+            else:
+                size_bytes = estimated_bytes(rows)
+            if self.spilled is not None:
+                entries = [entry for entry in zip(keys, rows, strict=True) if entry[0] is not None]
+                self.spilled.enter(entries, (size_bytes + _ENTRY_BYTES * len(rows)) * len(entries) // (len(rows) or 1))
+                continue
+            known = len(by_key)
+            for key, row in zip(keys, rows, strict=True):
                 if key in by_key:
                     by_key[key].append(row)
                 elif key is not None:
                     by_key[key] = [row]
-        self.most = max(map(len, by_key.values()), default=0)
+            size_bytes += _ENTRY_BYTES * (len(by_key) - known)
+            memory.take(size_bytes)
+            self._held_bytes += size_bytes
+            if memory.must_spill(self._held_bytes, is_reused=side.same):
+                self._spill()
+        self.most = max(map(len, by_key.values()), default=0) if self.spilled is None else maxsize
 
-    def let_go(self, context: ExecutionContext) -> None:
-        context.memory.release(self.held_bytes)
-        empty(self.by_key)
-        empty(self.rows)
+    def _spill(self) -> None:
+        self.spilled = SpilledTable(self._memory)
+        entries = ((key, row) for key, rows in self.by_key.items() for row in rows)
+        while batch := list(islice(entries, ROWS_PER_BATCH)):
+            self.spilled.enter(batch, estimated_bytes([row for _, row in batch]) + _ENTRY_BYTES * len(batch))
+        self._forget()
+
+    def _forget(self) -> None:
+        self._memory.release(self._held_bytes)
+        self._held_bytes = 0
+        _empty_table(self.by_key, is_skewed=self.spilled is not None or self.most > ROWS_PER_BATCH)
+
+    def close(self) -> None:
+        self._forget()
+        if self.spilled is not None:
+            self.spilled.close()
+        if self.numbered is not None:
+            self.numbered.close()
 
 
-Match: TypeAlias = Callable[[list[Row], _Table, ExecutionContext], Iterator[list[Row]]]
-"""Computes the result of a join for a batch of its left side."""
+def _empty_table(by_key: dict[Any, list[Row]], *, is_skewed: bool) -> None:
+    """Free the rows in short turns, even if very many have one key."""
+    while is_skewed and by_key:
+        empty(by_key.popitem()[1])
+        pause_to_clean_up()
+    empty(by_key)
 
 
-def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match) -> Batches:
+class _ManyPartners(Frozen):
+    """Rows with the same key that stay in a spool, because a copy for each left row could fill the disk."""
+
+    spool: Spool[Row]
+    places: tuple[range, ...]
+
+    def __iter__(self) -> Iterator[Row]:
+        for place in self.places:
+            for start in range(place.start, place.stop, ROWS_PER_BATCH):
+                yield from self.spool[start : min(start + ROWS_PER_BATCH, place.stop)]
+
+
+def _spilled_partners(
+    table: SpilledTable, left: JoinSide, context: ExecutionContext
+) -> Iterator[tuple[list[Row], list[Partners]]]:
+    """Each batch of the left side, with the partners of its rows."""
+    memory = context.memory
+    many: Spool[Row] = Spool(memory, spills=True)
+
+    def answers(entries: Spool[Entry], keys: Spool[Any]) -> Iterator[list[Row] | tuple[range, ...] | None]:
+        by_key: dict[Any, list[Row]] = {}
+        places: dict[Any, tuple[range, ...]] = {}
+        at_once = max(ROWS_PER_BATCH, len(entries) * memory.work_bytes // (entries.size_bytes + 1))
+        waiting = iter(entries)
+        for _ in range(0, len(entries), at_once):
+            for key, row in islice(waiting, at_once):
+                by_key.setdefault(key, []).append(row)
+            for key in [key for key, rows in with_pauses(by_key.items()) if len(rows) > _MOST_COPIED or key in places]:
+                rows = by_key.pop(key)
+                places[key] = (*places.get(key, ()), range(len(many), len(many) + len(rows)))
+                for batch in in_batches(rows):
+                    many.add(batch)
+                empty(rows)
+        for key in keys:
+            yield by_key.get(key) or places.get(key)
+        empty(by_key)
+
+    with many:
+        questions = ((batch, left.keys(batch, context)) for batch in left.rows(context))
+        for batch, found in table.answered(questions, Answering(answers, _partners_bytes)):
+            yield batch, [_ManyPartners(many, each) if type(each) is tuple else each for each in found]
+
+
+def _partners_bytes(answers: Sequence[Any]) -> int:
+    return small_bytes(answers) + estimated_bytes([row for each in answers if type(each) is list for row in each])
+
+
+Match: TypeAlias = Callable[[Iterable[tuple[Row, Any]], _Table, ExecutionContext], Iterable[list[Row]]]
+"""Computes the result of a join for a batch of its left side, of which each row comes with its `Partners`."""
+
+
+def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, only_keys: bool = False) -> Batches:
     """A join that calls `match` for each batch of the left side, with the hash table of the right side.
 
     The table is built in each run, unless its rows are always the same. While the left side computes its next batch,
     only this one function of the join is on the stack. So a chain of hundreds of joins does not exceed Python's limit.
+
+    Args:
+        only_keys: it only matters whether a row has partners.
     """
     token = object()
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         kept: _Table | None = context.kept.get(token)
-        table = kept or _Table()
+        table = kept or _Table(context.memory)
         try:
             if kept is None:
-                table.fill(right, kind, context)
+                table.fill(right, kind, context, only_keys=only_keys)
                 if right.same:
                     kept = context.kept[token] = table
-                    context.held += (table.by_key, table.rows)
-            if kind is JoinKind.INNER and not table.by_key:
-                return
-            for batch in left.rows(context):
-                pause_if_due()
-                yield from match(batch, table, context)
-            if kind is JoinKind.FULL:
-                yield from _unmatched(table, left.width)
+                    context.held.append(table)
+            if table.spilled is not None:
+                for batch, partners in _spilled_partners(table.spilled, left, context):
+                    yield from match(zip(batch, partners, strict=True), table, context)
+            elif table.by_key or kind is not JoinKind.INNER:
+                for batch in left.rows(context):
+                    pause_if_due()
+                    found = map(table.by_key.get, left.hashed(batch, context))
+                    yield from match(zip(batch, found, strict=True), table, context)
+            if table.numbered is not None:
+                yield from _unmatched(table.numbered, table.matched, left.width)
         finally:
             if kept is None:
-                table.let_go(context)
+                table.close()
 
     return run
 
@@ -137,15 +245,19 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunct
     """
     nulls = (None,) * right.width
 
-    def outer(batch: list[Row], table: _Table, context: ExecutionContext) -> Iterator[list[Row]]:
+    def outer(found: Iterable[tuple[Row, Partners]], table: _Table, context: ExecutionContext) -> Iterator[list[Row]]:
+        if test is None and kind is JoinKind.LEFT and table.most <= _FEW_PARTNERS:
+            yield [row + other for row, partners in found for other in partners or (nulls,)]
+            return
         joined: list[Row] = []
-        for key, row in left.keyed(batch, context):
+        for row, partners in found:
             has_match = False
-            for matches in _matches(row, table.by_key.get(key, []), test, context):
+            for matches in _matches(row, partners, test, context) if partners else ():
                 has_match = has_match or bool(matches)
                 if kind is JoinKind.FULL:
-                    table.matched.update([match[-1] for match in matches])
-                    joined += [match[:-1] for match in matches]
+                    for *pair, number in matches:
+                        table.matched[cast(int, number)] = True
+                        joined.append(tuple(pair))
                 else:
                     joined += matches
                 if len(joined) >= ROWS_PER_BATCH:
@@ -155,56 +267,57 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunct
                 joined.append(row + nulls)
         yield joined
 
-    def one_sided(batch: list[Row], table: _Table, context: ExecutionContext) -> Iterator[list[Row]]:
+    def one_sided(found: Iterable[tuple[Row, Partners]], _: _Table, context: ExecutionContext) -> Iterable[list[Row]]:
         """The left rows with a partner for a semi join, those without for an anti join."""
-        by_key, wanted = table.by_key, kind is JoinKind.SEMI
-        kept: list[Row] = []
-        for key, row in left.keyed(batch, context):
-            has_match = key in by_key
-            if has_match and test is not None:
-                has_match = any(_matches(row, by_key[key], test, context))
-            if has_match is wanted:
-                kept.append(row)
-        yield kept
+        wanted = kind is JoinKind.SEMI
+        if test is None:
+            return ([row for row, partners in found if (partners is not None) is wanted],)
+        return ([row for row, partners in found if any(_matches(row, partners or (), test, context)) is wanted],)
 
-    return _joined(left, right, kind, one_sided if kind in ONE_SIDED else outer)
+    if kind in ONE_SIDED:
+        return _joined(left, right, kind, one_sided, only_keys=test is None)
+    return _joined(left, right, kind, outer)
 
 
-def _unmatched(table: _Table, left_width: int) -> Iterator[list[Row]]:
+def _unmatched(numbered: Spool[Row], matched: bytearray, left_width: int) -> Iterator[list[Row]]:
     """The right rows of a full join that have no partner."""
     nulls = (None,) * left_width
-    for batch in in_batches(table.rows):
-        yield [(*nulls, *row[:-1]) for row in batch if row[-1] not in table.matched]
+    for batch in numbered.batches():
+        yield [(*nulls, *row[:-1]) for row in batch if not matched[cast(int, row[-1])]]
 
 
-def _matches(row: Row, others: list[Row], test: RowsFunction | None, context: ExecutionContext) -> Iterator[list[Row]]:
-    """The pairs of the row with each of the others that pass the test."""
-    for start in range(0, len(others), ROWS_PER_BATCH):
+def _portions(partners: Iterable[Row]) -> Iterable[list[Row]]:
+    if type(partners) is list and len(partners) <= ROWS_PER_BATCH:
+        return (partners,)
+    rest = iter(partners)
+    return iter(lambda: list(islice(rest, ROWS_PER_BATCH)), [])
+
+
+def _matches(
+    row: Row, partners: Iterable[Row], test: RowsFunction | None, context: ExecutionContext
+) -> Iterator[list[Row]]:
+    """The pairs of the row with each of its partners that pass the test."""
+    for portion in _portions(partners):
         pause_if_due()
-        pairs = [row + other for other in others[start : start + ROWS_PER_BATCH]]
+        pairs = [row + other for other in portion]
         yield test(pairs, context) if test else pairs
 
 
 def inner_joined(left: JoinSide, right: JoinSide, make: PairsFunction) -> Batches:
     """An inner join by equal keys. `make` filters the pairs and computes the rows of the result."""
 
-    def match(batch: list[Row], table: _Table, context: ExecutionContext) -> Iterator[list[Row]]:
-        pairs = zip(batch, map(table.by_key.get, left.keys(batch, context)), strict=True)
-        is_skewed = table.most > _PAIRS_AT_ONCE // ROWS_PER_BATCH
-        return _many(pairs, make, context) if is_skewed else iter((make(pairs, context),))
+    def match(found: Iterable[tuple[Row, Any]], table: _Table, context: ExecutionContext) -> Iterable[list[Row]]:
+        return _many(found, make, context) if table.most > _FEW_PARTNERS else (make(found, context),)
 
     return _joined(left, right, JoinKind.INNER, match)
 
 
-def _many(
-    matches: Iterator[tuple[Row, list[Row] | None]], make: PairsFunction, context: ExecutionContext
-) -> Iterator[list[Row]]:
+def _many(found: Iterable[tuple[Row, Partners]], make: PairsFunction, context: ExecutionContext) -> Iterator[list[Row]]:
     """The result for a batch that can have very many pairs, computed in parts."""
     waiting: list[tuple[Row, list[Row]]] = []
     pairs = 0
-    for row, partners in matches:
-        for start in range(0, len(partners or ()), ROWS_PER_BATCH):
-            part = (partners or [])[start : start + ROWS_PER_BATCH]
+    for row, partners in found:
+        for part in _portions(partners) if partners else ():
             if pairs + len(part) > ROWS_PER_BATCH:
                 pause_if_due()
                 yield make(waiting, context)

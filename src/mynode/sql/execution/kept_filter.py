@@ -79,7 +79,7 @@ def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table
     for batch in source(context):
         size_bytes = _taken_bytes(batch, context)
         held_bytes += size_bytes or 0
-        if size_bytes is None or held_bytes > most_bytes:
+        if size_bytes is None or held_bytes > most_bytes or context.memory.must_spill(held_bytes, is_reused=True):
             context.memory.release(held_bytes)
             empty(table)
             empty(rows)

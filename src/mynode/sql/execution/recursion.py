@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from mynode.base.pausing import empty, pause_if_due, with_pauses
+from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.grouping import first_rows
 from mynode.values.types import Row
 
 
@@ -46,7 +47,7 @@ def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunctio
                     pause_if_due()
                     context.outer[last] = (known,)
                     for batch in source(context):
-                        new = batch if key_of is None else _new_rows(batch, key_of(batch, context), seen)
+                        new = batch if key_of is None else first_rows(batch, key_of(batch, context), seen)
                         if key_of is not None:
                             hold(new)
                         counted += context.memory.keep(new)
@@ -66,12 +67,3 @@ def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunctio
                     empty(rows)
 
     return run
-
-
-def _new_rows(batch: list[Row], keys: list[Row], seen: set[Row]) -> list[Row]:
-    new = []
-    for key, row in with_pauses(zip(keys, batch, strict=True)):
-        if key not in seen:
-            seen.add(key)
-            new.append(row)
-    return new

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from typing import TypeAlias
 
 from mynode.base.pausing import empty, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
+from mynode.sql.execution.spool import Spool
 from mynode.values.types import Row
+
+_Answered: TypeAlias = tuple[list[Row], list[bool]]
 
 
 def appended(left: Batches, right: Batches) -> Batches:
@@ -26,22 +31,52 @@ def matched(left: Batches, right: Batches, left_key: RowsFunction, right_key: Ro
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         partners: Counter[Row] = Counter()
-        with context.memory.holder() as hold:
-            try:
-                for batch in right(context):
-                    keys = right_key(batch, context)
-                    hold([key for key in with_pauses(keys) if key not in partners])
-                    partners.update(with_pauses(keys))
-                for batch in left(context):
-                    output: list[Row] = []
-                    for key, row in with_pauses(zip(left_key(batch, context), batch, strict=True)):
-                        has_partner = partners[key] > 0 if key in partners else False
-                        if has_partner:
-                            partners[key] -= 1
-                        if has_partner is keep:
-                            output.append(row)
-                    yield output
-            finally:
+        memory, held_bytes = context.memory, 0
+        spilled: SpilledTable | None = None
+        try:
+            for batch in right(context):
+                keys = right_key(batch, context)
+                held_bytes += memory.keep([key for key in with_pauses(keys) if key not in partners])
+                partners.update(with_pauses(keys))
+                if memory.must_spill(held_bytes):
+                    spilled = SpilledTable(memory) if spilled is None else spilled
+                    entered(spilled, partners, partners.values())
+                    empty(partners)
+                    memory.release(held_bytes)
+                    held_bytes = 0
+            questions = ((batch, left_key(batch, context)) for batch in left(context))
+            if spilled is None:
+                answered: Iterator[_Answered] = ((batch, _taken(partners, keys)) for batch, keys in questions)
+            else:
+                entered(spilled, partners, partners.values())
                 empty(partners)
+                answered = spilled.answered(questions, Answering(_answers))
+            for batch, found in answered:
+                yield [row for row, has_partner in zip(batch, found, strict=True) if has_partner is keep]
+        finally:
+            memory.release(held_bytes)
+            empty(partners)
+            if spilled is not None:
+                spilled.close()
 
     return run
+
+
+def _taken(partners: Counter[Row], keys: list[Row]) -> list[bool]:
+    """For each key, whether a partner was left. It is then used up."""
+    found = []
+    for key in with_pauses(keys):
+        has_partner = partners.get(key, 0) > 0
+        if has_partner:
+            partners[key] -= 1
+        found.append(has_partner)
+    return found
+
+
+def _answers(entries: Spool[Entry], keys: Spool[Row]) -> Iterator[bool]:
+    partners: Counter[Row] = Counter()
+    for key, count in entries:
+        partners[key] = partners.get(key, 0) + count
+    for batch in keys.batches():
+        yield from _taken(partners, batch)
+    empty(partners)

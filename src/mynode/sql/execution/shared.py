@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from typing import Any
 
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.spool import Spool
 from mynode.values.compare import exact
 from mynode.values.types import Row
 
@@ -20,26 +23,42 @@ class _Run:
     Attributes:
         outer: the values of the outer row that the query uses.
         rows: the rows returned so far.
+        users: its readers, plus one as long as it is the newest run.
     """
 
     outer: list[Hashable]
     batches: Iterator[list[Row]]
-    rows: list[Row] = field(default_factory=list)
-    held_bytes: int = 0
+    rows: Spool[Row]
+    users: int = 1
     error: MyNodeError | None = None
 
-    def fetch(self, context: ExecutionContext) -> bool:
+    def leave(self) -> None:
+        """One of its users is done. The last one frees the rows."""
+        self.users -= 1
+        if not self.users:
+            self.rows.close()
+
+    def fetch(self) -> bool:
         """Add the next batch, if there is one. An error is raised for every use, because CASE may ignore the first."""
         if self.error is not None:
             raise self.error.with_traceback(None)
         try:
             batch = next(self.batches, None)
-            self.held_bytes += context.memory.keep(batch or ())
+            self.rows.add(batch or ())
         except MyNodeError as error:
             self.error = error
             raise
-        self.rows += batch or ()
         return batch is not None
+
+
+class _Newest(Frozen):
+    """Frees the run that is the newest when the statement ends."""
+
+    kept: dict[object, Any]
+    token: object
+
+    def close(self) -> None:
+        self.kept[self.token].rows.close()
 
 
 def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
@@ -54,18 +73,22 @@ def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
         values = [exact(context.outer[column]) for column in outer]
         known: _Run | None = context.kept.get(token)
         if known is None or known.outer != values:
-            if known is not None:
-                context.memory.release(known.held_bytes)
-            known = context.kept[token] = _Run(values, source(context))
-            if not outer:
-                context.held.append(known.rows)
+            if known is None:
+                context.held.append(_Newest(context.kept, token))
+            else:
+                known.leave()
+            known = context.kept[token] = _Run(values, source(context), Spool(context.memory))
         rows_read = 0
-        while True:
-            pause_if_due()
-            if rows_read == len(known.rows) and not known.fetch(context):
-                return
-            portion = known.rows[rows_read : rows_read + ROWS_PER_BATCH]
-            rows_read += len(portion)
-            yield portion
+        known.users += 1
+        try:
+            while True:
+                pause_if_due()
+                if rows_read == len(known.rows) and not known.fetch():
+                    return
+                portion = known.rows[rows_read : rows_read + ROWS_PER_BATCH]
+                rows_read += len(portion)
+                yield portion
+        finally:
+            known.leave()
 
     return run

@@ -8,6 +8,9 @@ example, with the limits 4 and 7:
 
 Rows that are equal to a limit only need to be sorted by the other keys. A piece that is too long is distributed again.
 A piece fits into the processor's cache, and the next operator gets its rows while they are still there.
+
+Rows beyond `work_mem` are sorted in the same way, with spools as pieces, until a piece fits into memory. Merging sorted
+runs would write the rows only once instead of twice, but would compare all keys of each row in Python.
 """
 
 from __future__ import annotations
@@ -16,13 +19,16 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, islice
 from math import inf
-from typing import Final
+from sys import maxsize
+from typing import Any, Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.compiler import KeysFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.partitions import Partitions, fan_out
+from mynode.sql.execution.spool import Spool
 from mynode.values.types import Row
 
 _FEW_ROWS: Final = 256
@@ -33,6 +39,8 @@ _PIECE_ROWS: Final = 1_024
 _MOST_LIMITS: Final = 1_024
 _SAMPLED: Final = 4
 """The sample has this many keys for each limit."""
+_SAMPLED_STORED: Final = 8
+"""The same for rows in a spool, where a piece that is too long costs more."""
 
 
 class SortPass(Frozen):
@@ -59,10 +67,14 @@ def sorted_rows(
         room_bytes = inf if wanted is None else memory.little_bytes
         rows: list[Row] = []
         last_wanted: list[Row] = []
+        stored: Spool[Row] | None = None
         try:
             for source_batch in source(context):
                 batch = _not_after(last_wanted, source_batch, passes[-1], context) if last_wanted else source_batch
                 if not batch:
+                    continue
+                if stored is not None:
+                    stored.add(batch)
                     continue
                 held_bytes += memory.keep(batch)
                 rows += batch
@@ -72,14 +84,21 @@ def sorted_rows(
                     memory.release(held_bytes)
                     held_bytes = memory.keep(rows)
                     room_bytes = max(2 * held_bytes, memory.little_bytes)
-            count = len(rows) if wanted is None else min(wanted, len(rows))
-            ordered = islice(chain.from_iterable(_pieces(rows, passes, context)), count)
+                if memory.must_spill(held_bytes):
+                    memory.release(held_bytes)
+                    stored, size_bytes, held_bytes = Spool(memory, spills=True), held_bytes, 0
+                    stored.add(rows, size_bytes)
+                    empty(rows)
+            pieces = _pieces(rows, passes, context) if stored is None else _stored_pieces(stored, passes, context)
+            ordered = islice(chain.from_iterable(pieces), None if wanted is None else min(wanted, maxsize))
             while batch := list(islice(ordered, ROWS_PER_BATCH)):
                 pause_if_due()
                 yield batch
         finally:
             memory.release(held_bytes)
             empty(rows)
+            if stored is not None:
+                stored.close()
 
     return run
 
@@ -125,18 +144,48 @@ def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionConte
 
 
 def _distributed(rows: list[Row], keys_of: KeysFunction, context: ExecutionContext) -> list[list[Row]]:
-    """The rows below the first limit, those equal to it, those between it and the second limit, and so on."""
+    """The rows in the pieces that `_piece_numbers` describes."""
     step = max(_PIECE_ROWS, len(rows) // _MOST_LIMITS) // _SAMPLED | 1
     limits = sorted(keys_of(rows[::step], context))[_SAMPLED // 2 :: _SAMPLED]
     parts: list[list[Row]] = [[] for _ in range(2 * len(limits) + 1)]
-    above, equal = parts[::2], parts[1::2]
     for start in range(0, len(rows), _RUN_ROWS):
         pause_if_due()
         run = rows[start : start + _RUN_ROWS]
-        for key, row in zip(keys_of(run, context), run, strict=True):
-            ordinal = bisect_right(limits, key)
-            if ordinal == 0 or limits[ordinal - 1] < key:
-                above[ordinal].append(row)
-            else:
-                equal[ordinal - 1].append(row)
+        for number, row in zip(_piece_numbers(keys_of(run, context), limits), run, strict=True):
+            parts[number].append(row)
     return parts
+
+
+def _piece_numbers(keys: list[Any], limits: list[Any]) -> list[int]:
+    """0 for keys below the first limit, 1 for those equal to it, 2 for those between it and the second, and so on."""
+    return [2 * at if (at := bisect_right(limits, key)) == 0 or limits[at - 1] < key else 2 * at - 1 for key in keys]
+
+
+def _stored_pieces(rows: Spool[Row], passes: Sequence[SortPass], context: ExecutionContext) -> Iterator[list[Row]]:
+    """Like `_pieces`, for the rows of a spool, which is closed."""
+    memory = context.memory
+    if not passes or len(rows) <= 1:
+        yield from rows.drain()
+    elif rows.size_bytes <= memory.work_bytes:
+        loaded: list[Row] = []
+        with memory.holder() as hold:
+            try:
+                for batch in rows.drain():
+                    hold(batch)
+                    loaded += batch
+                yield from _pieces(loaded, passes, context)
+            finally:
+                empty(loaded)
+    else:
+        keys_of, row_bytes = passes[-1].keys_of, rows.size_bytes // len(rows)
+        count = min(fan_out(memory), 2 * rows.size_bytes // (memory.work_bytes + 1))
+        sampled = max(1, min(count * _SAMPLED_STORED, memory.work_bytes // row_bytes))
+        sample = sorted(keys_of(rows[:: max(1, len(rows) // sampled)], context))
+        step = max(1, len(sample) // (count + 1))
+        limits = sample[step - 1 :: step]
+        with Partitions(memory, count=2 * len(limits) + 1) as parts:
+            for batch in rows.drain():
+                parts.put(_piece_numbers(keys_of(batch, context), limits), batch, row_bytes * len(batch))
+            pieces = list(enumerate(parts.spools()))
+            for number, piece in reversed(pieces) if passes[-1].descending else pieces:
+                yield from _stored_pieces(piece, passes[:-1] if number % 2 else passes, context)

@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_LOADED_BLOCKS: Final = 6
-"""Enough for a window function, which reads at the current row and at both ends of its frame."""
+_LOADED_BLOCKS: Final = 32
+"""Enough for the functions of a window, which each read at a few places that move forwards."""
 _PICKLED_NANS: Final = (b"NaN", b"G\x7f\xf8", b"G\xff\xf8")
 
 
@@ -110,6 +110,20 @@ class Spool(Sequence[T]):
         memory.release(self._tail_bytes)
         self._tail_bytes = 0
         empty(tail)
+
+    def forget(self, count: int) -> int:
+        """Remove the first `count` items if that frees memory. Returns how many were removed."""
+        if self._blocks or count <= 0:
+            return 0
+        freed_bytes = min(self._size_of(self._tail[:count]), self._tail_bytes)
+        del self._tail[:count]
+        self._memory.release(freed_bytes)
+        self.size_bytes = self._tail_bytes = self._tail_bytes - freed_bytes
+        return count
+
+    def readable(self) -> Sequence[T]:
+        """The items, until the next change: as a list if all are in memory, because that is faster."""
+        return self if self._blocks else self._tail
 
     def batches(self) -> Iterator[list[T]]:
         """The items in lists of at most `limits.ROWS_PER_BATCH`, including those that are added meanwhile."""

@@ -2,14 +2,16 @@
 
 The rows of a sub-query are digested, and the digest is combined with the outer row. For `x IN (SELECT a FROM u)`, the
 digest is the set of all values of `a`, and each row only looks up its `x`. Digests are reused for outer rows with the
-same values.
+same values. If the set for IN outgrows memory, all rows are looked up together (see `partitions`).
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, closing, nullcontext
 from functools import reduce
+from itertools import chain
 from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
@@ -17,11 +19,14 @@ from mynode.base.limits import KEPT_DIGESTS, KEPT_DIGESTS_BYTES
 from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import CardinalityError, SqlError
 from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, PerRow
+from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
+from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
 from mynode.sql.execution.runtime import Deferred, canonical
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.compare import exact
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 Conclude: TypeAlias = Callable[[Any, Row], Any]
@@ -39,12 +44,14 @@ class Asking(Frozen):
         digest: computes the digest from the rows.
         conclude: computes the result from the digest and the operands.
         operands: computes the operands from rows of the outer query, such as `x` in `x IN (SELECT ...)`.
+        is_set: the question is IN, so the digest has all rows. Other digests have at most two.
     """
 
     most: int | None
-    digest: Callable[[list[Row]], Any]
+    digest: Callable[[Sequence[Row]], Any]
     conclude: Conclude
     operands: RowsFunction | None = None
+    is_set: bool = False
 
 
 def only_value() -> Asking:
@@ -57,7 +64,7 @@ def only_row() -> Asking:
     return Asking(2, _only, lambda row, _: row)
 
 
-def _only(rows: list[Row]) -> Row | None:
+def _only(rows: Sequence[Row]) -> Row | None:
     if len(rows) > 1:
         raise CardinalityError("more than one row returned by a subquery used as an expression")
     return rows[0] if rows else None
@@ -78,7 +85,7 @@ class _Values(Frozen):
 def member(operand: RowsFunction) -> Asking:
     """Whether the operand equals any value."""
 
-    def digest(rows: list[Row]) -> _Values:
+    def digest(rows: Sequence[Row]) -> _Values:
         known = {canonical(row[0]) for row in with_pauses(rows)}
         has_null = None in known
         known.discard(None)
@@ -90,7 +97,7 @@ def member(operand: RowsFunction) -> Asking:
             return None if values.known or values.has_null else False
         return canonical(operand) in values.known or (None if values.has_null else False)
 
-    return Asking(None, digest, conclude, operand)
+    return Asking(None, digest, conclude, operand, is_set=True)
 
 
 def member_row(operands: RowsFunction) -> Asking:
@@ -99,7 +106,7 @@ def member_row(operands: RowsFunction) -> Asking:
     def conclude(rows: _KnownRows, operands: Row) -> bool | None:
         return rows.has(tuple(map(canonical, operands)))
 
-    return Asking(None, _KnownRows, conclude, operands)
+    return Asking(None, _KnownRows, conclude, operands, is_set=True)
 
 
 class _KnownRows:
@@ -113,7 +120,7 @@ class _KnownRows:
 
     __slots__ = ("_by_nulls", "_cut")
 
-    def __init__(self, rows: list[Row]) -> None:
+    def __init__(self, rows: Sequence[Row]) -> None:
         self._by_nulls: defaultdict[Ordinals, set[Row]] = defaultdict(set)
         for row in with_pauses(rows):
             self._by_nulls[_nulls(row)].add(tuple(map(canonical, row)))
@@ -137,6 +144,48 @@ class _KnownRows:
 def _nulls(row: Row) -> Ordinals:
     """The ordinals of the NULLs in a row."""
     return tuple([ordinal for ordinal, value in enumerate(row) if value is None]) if None in row else ()
+
+
+class _SpilledSet:
+    """The digest for IN, with one or more columns, in the temporary file."""
+
+    def __init__(self, rows: Spool[Row], memory: Memory) -> None:
+        self._rows = rows
+        self._with_nulls: Spool[Row] = Spool(memory, spills=True)
+        self._table = SpilledTable(memory)
+
+    def fill(self) -> None:
+        for batch in self._rows.batches():
+            self._with_nulls.add([row for row in batch if None in row])
+            entered(self._table, [tuple(map(canonical, row)) for row in batch if None not in row])
+
+    def close(self) -> None:
+        for part in (self._rows, self._with_nulls, self._table):
+            part.close()
+
+    def tested(self, batches: Iterable[list[Row]]) -> Iterator[list[Row]]:
+        """The last value of each row is its operands, or their `Deferred` error. It is replaced by the result."""
+        questions = ((batch, [None if type(row[-1]) is Deferred else row[-1] for row in batch]) for batch in batches)
+        for batch, found in self._table.answered(questions, Answering(_are_known)):
+            yield [
+                (*row[:-1], is_known or self._unless_null(row[-1])) for row, is_known in zip(batch, found, strict=True)
+            ]
+
+    def _unless_null(self, operands: Any) -> Any:
+        """The result for operands that equal no row: NULL if they might, but for a NULL on one side."""
+        if type(operands) is Deferred:
+            return operands
+        for row in self._rows if None in operands else self._with_nulls.readable():
+            pairs = zip(operands, map(canonical, row), strict=True)
+            if all(mine is None or theirs is None or mine is theirs or mine == theirs for mine, theirs in pairs):
+                return None
+        return False
+
+
+def _are_known(entries: Spool[Entry], keys: Spool[Any]) -> Iterator[bool]:
+    known = {key for key, _ in entries}
+    yield from map(known.__contains__, keys)
+    empty(known)
 
 
 def any_beaten(operand: RowsFunction, compare: Implementation) -> Asking:
@@ -163,9 +212,14 @@ def _any_match(
 ) -> Asking:
     """Whether the comparison is TRUE for any value. `deciding` selects the few values that need testing."""
 
-    def digest(rows: list[Row]) -> _Values:
-        known: list[Value] = [row[0] for row in with_pauses(rows) if row[0] is not None]
-        return _Values(deciding(known) if known else known, has_null=len(known) < len(rows))
+    def digest(rows: Sequence[Row]) -> _Values:
+        known: list[Value] = []
+        has_null = False
+        for batch in in_batches(rows):
+            values = [row[0] for row in batch if row[0] is not None]
+            known = deciding(known + values) if values else known
+            has_null |= len(values) < len(batch)
+        return _Values(known, has_null)
 
     def conclude(values: _Values, operands: Row) -> bool | None:
         (operand,) = operands
@@ -195,21 +249,23 @@ class Bindings(Frozen):
 class _Digests:
     """The digests of one sub-query in one execution, by the outer values for which it ran."""
 
-    __slots__ = ("_by_key", "_held_bytes")
+    __slots__ = ("_by_key", "_held_bytes", "_memory")
 
-    def __init__(self) -> None:
+    def __init__(self, memory: Memory) -> None:
         self._by_key: dict[Hashable, Any] = {}
         self._held_bytes = 0
+        self._memory = memory
 
     def get(self, key: Hashable) -> Any:
         return self._by_key.get(key, _MISSING)
 
-    def put(self, key: Hashable, digest: object, rows: Sequence[Row], context: ExecutionContext) -> None:
+    def put(self, key: Hashable, digest: object, size_bytes: int) -> None:
         if len(self._by_key) >= KEPT_DIGESTS or self._held_bytes > KEPT_DIGESTS_BYTES:
             self._by_key.clear()
-            context.memory.release(self._held_bytes)
+            self._memory.release(self._held_bytes)
             self._held_bytes = 0
-        self._held_bytes += context.memory.keep(rows)
+        self._memory.take(size_bytes)
+        self._held_bytes += size_bytes
         self._by_key[key] = digest
 
 
@@ -222,10 +278,46 @@ def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: 
     With `deferred`, an error of the sub-query becomes the value, and is raised only if the value is used.
     """
     token = object()
+    is_constant = not bindings.from_row and not bindings.from_outside
+
+    def digest_for(key: Hashable, digests: _Digests, context: ExecutionContext) -> Any:
+        if asking.most is not None:
+            few = _first_rows(subquery, asking.most, context)
+            digest, size_bytes = asking.digest(few), estimated_bytes(few)
+        else:
+            with ExitStack() as stack:
+                rows: Spool[Row] = stack.enter_context(Spool(context.memory))
+                for batch in subquery(context):
+                    rows.add(batch)
+                if asking.is_set and rows.spills:
+                    digest = stack.enter_context(closing(_SpilledSet(rows, context.memory)))
+                    digest.fill()
+                    stack.pop_all()
+                    if is_constant:
+                        context.held.append(digest)
+                        digests.put(key, digest, 0)
+                    return digest
+                digest, size_bytes = asking.digest(rows.readable()), rows.size_bytes if asking.is_set else 0
+        if bindings.repeatable:
+            digests.put(key, digest, size_bytes)
+        return digest
+
+    def with_operands(rows: list[Row], context: ExecutionContext) -> list[Row]:
+        found: list[Any] = []
+        for row in rows:
+            try:
+                (operands,) = asking.operands([row], context) if asking.operands else ((),)
+                found.append((*row, tuple(map(canonical, operands))))
+            except SqlError as error:
+                if not deferred:
+                    raise
+                found.append((*row, Deferred(error)))
+        return found
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        digests = context.kept.setdefault(token, _Digests())
-        for batch in source(context):
+        digests = context.kept.get(token) or context.kept.setdefault(token, _Digests(context.memory))
+        batches = source(context)
+        for batch in batches:
             output: list[Row] = []
             for row in batch:
                 try:
@@ -234,17 +326,24 @@ def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: 
                     key = exact(key) if bindings.has_equal_forms else key
                     digest = digests.get(key)
                     if digest is _MISSING:
-                        found = _found(subquery, asking.most, context)
-                        digest = asking.digest(found)
-                        if bindings.repeatable:
-                            digests.put(key, digest, found, context)
-                        empty(found)
-                    result: Any = asking.conclude(digest, operands)
+                        digest = digest_for(key, digests, context)
+                    result: Any = _MISSING if type(digest) is _SpilledSet else asking.conclude(digest, operands)
                 except SqlError as error:
                     if not deferred:
                         raise
                     result = Deferred(error)
-                output.append((*row, result))
+                if result is not _MISSING:
+                    output.append((*row, result))
+                    continue
+                asked: Iterable[list[Row]] = [[(*row, tuple(map(canonical, operands)))]]
+                with nullcontext() if is_constant else closing(digest):
+                    if bindings.from_row or not bindings.repeatable:
+                        output += chain.from_iterable(digest.tested(asked))
+                        continue
+                    rest = chain([batch[len(output) + 1 :]], batches)
+                    yield output
+                    yield from digest.tested(chain(asked, (with_operands(rows, context) for rows in rest)))
+                    return
             yield output
 
     return run
@@ -258,15 +357,13 @@ def _bind(row: Row, bindings: Bindings, context: ExecutionContext) -> Row:
     return (*[row[ordinal] for _, ordinal in bindings.from_row], *[outer[column] for column in bindings.from_outside])
 
 
-def _found(subquery: Batches, most: int | None, context: ExecutionContext) -> list[Row]:
+def _first_rows(subquery: Batches, most: int, context: ExecutionContext) -> list[Row]:
     """The rows of the sub-query, or at least `most` of them."""
     found: list[Row] = []
-    with context.memory.holder() as hold:
-        for batch in subquery(context):
-            hold(batch)
-            found += batch
-            if most is not None and len(found) >= most:
-                break
+    for batch in subquery(context):
+        found += batch
+        if len(found) >= most:
+            break
     return found
 
 

@@ -12,6 +12,8 @@ aggregates from each of its rows to its end are computed, from the end backwards
 long the frames are ("Low-Latency Sliding-Window Aggregation in Worst-Case Constant Time", Tangwongsan, Hirzel and
 Schneider, DEBS 2017, section 2). Sums of floats and the like cannot be combined without changing their last digits.
 Their frames are aggregated from scratch when their first row changes, as in PostgreSQL.
+
+A partition that outgrows `work_mem` is a spool instead of a list, and so is everything that has an item for each row.
 """
 
 from __future__ import annotations
@@ -27,12 +29,16 @@ from mynode.base.pausing import empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.frames import FrameStep, frame_ends, frames
+from mynode.sql.execution.partitions import small_bytes
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import Span, WindowFunction
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 _AT_ONCE: Final = 4_096
 """Values that are aggregated without a pause."""
+_STATE_BYTES: Final = 100
 
 
 class WindowStep(Frozen):
@@ -51,8 +57,8 @@ class WindowStep(Frozen):
 class _Partition(Frozen):
     """The rows of a partition, as `step` sees them: this implements `functions.windows.Partition`."""
 
-    rows: list[Row]
-    peers: list[int]
+    rows: Sequence[Row]
+    peers: Sequence[int]
     step: WindowStep
     context: ExecutionContext
 
@@ -76,7 +82,7 @@ def windowed(
         peers_of: the same for the rows of a partition that are equal in ORDER BY.
     """
 
-    def results(rows: list[Row], peers: list[int], context: ExecutionContext) -> Iterator[Row]:
+    def results(rows: Sequence[Row], peers: Sequence[int], context: ExecutionContext) -> Iterator[Row]:
         columns = [
             _aggregated(partition, step.function)
             if isinstance(step.function, Aggregate)
@@ -97,13 +103,30 @@ def windowed(
 
 def _partitions(
     source: Batches, partition_of: RowsFunction, peers_of: RowsFunction, context: ExecutionContext
-) -> Iterator[tuple[list[Row], list[int]]]:
+) -> Iterator[tuple[Sequence[Row], Sequence[int]]]:
     """The rows of each partition, and where its groups of peers begin. Only one partition is held at a time."""
     rows: list[Row] = []
     peers: list[int] = []
     last_partition: Row | None = None
     last_peer: Row | None = None
     memory, held_bytes = context.memory, 0
+    stored_rows: Spool[Row] = Spool(memory, spills=True)
+    stored_peers: Spool[int] = Spool(memory, small_bytes, spills=True)
+    stored = 0
+
+    def store() -> None:
+        stored_rows.add(rows)
+        stored_peers.add(peers)
+        empty(rows)
+        empty(peers)
+
+    def whole() -> tuple[Sequence[Row], Sequence[int]]:
+        peers.append(stored + len(rows))
+        if not stored:
+            return rows, peers
+        store()
+        return stored_rows, stored_peers
+
     try:
         for batch in filter(None, source(context)):
             batch_bytes = memory.keep(batch)
@@ -112,21 +135,31 @@ def _partitions(
             begins_partition, begins_peers = _changes(last_partition, partitions), _changes(last_peer, keys)
             last_partition, last_peer = partitions[-1], keys[-1]
             for start, end in pairwise([0, *compress(count(1), begins_partition[1:]), len(batch)]):
-                if begins_partition[start] and rows:
+                if begins_partition[start] and (rows or stored):
                     pause_if_due()
-                    yield rows, [*peers, len(rows)]
+                    yield whole()
                     empty(rows)
                     empty(peers)
+                    if stored:
+                        stored_rows.close()
+                        stored_peers.close()
+                        stored = 0
                     memory.release(held_bytes - batch_bytes)
                     held_bytes = batch_bytes
                 begins_peers[start] |= begins_partition[start]
-                peers += compress(count(len(rows)), begins_peers[start:end])
+                peers += compress(count(stored + len(rows)), begins_peers[start:end])
                 rows += batch[start:end]
-        if rows:
-            yield rows, [*peers, len(rows)]
+            if stored or memory.must_spill(held_bytes):
+                memory.release(held_bytes)
+                stored, held_bytes = stored + len(rows), 0
+                store()
+        if rows or stored:
+            yield whole()
     finally:
         memory.release(held_bytes)
         empty(rows)
+        stored_rows.close()
+        stored_peers.close()
 
 
 def _changes(before: Row | None, keys: list[Row]) -> list[bool]:
@@ -141,26 +174,27 @@ def _aggregated(partition: _Partition, aggregate: Aggregate) -> Iterator[Value]:
     """The aggregate over the frame of each row."""
     (arguments,), rows, context = partition.step.arguments, partition.rows, partition.context
     aggregate = aggregate.bound_to(context)
-    cells: list[Any] = []
-    with context.memory.holder() as hold:
-        try:
-            for start in range(0, len(rows), _AT_ONCE):
-                pause_if_due()
-                computed = arguments(rows[start : start + _AT_ONCE], context)
-                hold(computed)
-                is_single = aggregate.second is None
-                cells += [None if None in row else row[0] if is_single else row for row in computed]
-            frame = partition.step.frame
-            if frame.starts_first:
-                yield from _running(aggregate, cells, frame_ends(frame, rows, partition.peers, context))
-            else:
-                yield from _results(aggregate, cells, partition.frames())
-        finally:
-            empty(cells)
+    cells: Spool[Any] = Spool(context.memory, spills=isinstance(rows, Spool))
+    older: Spool[Any] = Spool(context.memory, _states_bytes, spills=cells.spills)
+    with cells, older:
+        for start in range(0, len(rows), _AT_ONCE):
+            pause_if_due()
+            computed = arguments(rows[start : start + _AT_ONCE], context)
+            is_single = aggregate.second is None
+            values = [None if None in row else row[0] if is_single else row for row in computed]
+            cells.add(values, estimated_bytes(computed) // 2)
+        frame = partition.step.frame
+        if frame.starts_first:
+            yield from _running(aggregate, cells.readable(), frame_ends(frame, rows, partition.peers, context))
+        else:
+            yield from _results(_Queue(aggregate, cells.readable(), older), aggregate, partition.frames())
 
 
-def _results(aggregate: Aggregate, cells: Sequence[Any], frames: Iterator[Span]) -> Iterator[Value]:
-    queue = _Queue(aggregate, cells)
+def _states_bytes(states: Sequence[Any]) -> int:
+    return _STATE_BYTES * len(states)
+
+
+def _results(queue: _Queue, aggregate: Aggregate, frames: Iterator[Span]) -> Iterator[Value]:
     last: Span | None = None
     result: Value = None
     for frame in frames:
@@ -197,16 +231,17 @@ class _Queue:
     """The state of an aggregate over a frame that moves forwards.
 
     Attributes:
-        older: the states over the last row before `middle`, the last two rows, and so on.
+        older: the states over the last row before `middle`, the last two rows, and so on; in `spool` if they are many.
         newer: the state over the rows from `middle` to `stop`.
     """
 
-    __slots__ = ("_aggregate", "_cells", "_middle", "_newer", "_older", "_start", "_stop")
+    __slots__ = ("_aggregate", "_cells", "_middle", "_newer", "_older", "_spool", "_start", "_stop")
 
-    def __init__(self, aggregate: Aggregate, cells: Sequence[Any]) -> None:
+    def __init__(self, aggregate: Aggregate, cells: Sequence[Any], spool: Spool[Any]) -> None:
+        self._spool = spool
         self._aggregate = aggregate
         self._cells = cells
-        self._older: list[Any] = []
+        self._older: Sequence[Any] = []
         self._newer: Any = aggregate.initial
         self._start = self._middle = self._stop = 0
 
@@ -236,8 +271,16 @@ class _Queue:
         """Make the newer part the older one."""
         aggregate, merge = self._aggregate, self._aggregate.merge
         state: Any = aggregate.initial
-        self._older, self._newer, self._middle = [], aggregate.initial, self._stop
+        older: list[Any] = []
+        self._spool.close()
+        self._newer, self._middle = aggregate.initial, self._stop
         for ordinal in with_pauses(range(self._stop - 1, self._start - 1, -1)):
-            if merge is not None and self._cells[ordinal] is not None:
-                state = merge(aggregate.step(aggregate.initial, (self._cells[ordinal],)), state)
-            self._older.append(state)
+            if merge is not None and (cell := self._cells[ordinal]) is not None:
+                state = merge(aggregate.step(aggregate.initial, (cell,)), state)
+            older.append(state)
+            if len(older) == _AT_ONCE:
+                self._spool.add(older)
+                older = []
+        if self._stop - self._start >= _AT_ONCE:
+            self._spool.add(older)
+        self._older = self._spool.readable() or older
