@@ -72,9 +72,9 @@ async def assert_index_and_table_agree(cluster: RealCluster) -> None:
     by_table = "SELECT id, a FROM t WHERE a + 0 >= 0"
     for node_id in cluster.node_ids:
         async with mynode.trio.connect(str(cluster.plan.members[node_id])) as client:
-            plan = [row[0] for row in (await client.execute(f"EXPLAIN {by_index}")).rows]
+            plan = [row[0] for row in (await client.execute(f"EXPLAIN (COSTS OFF) {by_index}")).rows]
             assert plan[0] == "Index Scan using t_a on t"
-            assert (await client.execute(f"EXPLAIN {by_table}")).rows[0][0] == "Seq Scan on t"
+            assert (await client.execute(f"EXPLAIN (COSTS OFF) {by_table}")).rows[0][0] == "Seq Scan on t"
             indexed, all_rows = [(await client.execute(query, timeout=60)).rows for query in (by_index, by_table)]
             assert len(all_rows) > ROWS / 2
             assert sorted(map(repr, indexed)) == sorted(map(repr, all_rows))

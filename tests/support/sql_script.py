@@ -6,7 +6,8 @@ depend on how many rows there are. A line `-- values: [1, "x", null]` gives the 
 parameters, as a JSON array.
 
 Rows print below the names of their columns, NULL as `NULL` and text as SQL writes it; then comes the command tag. An
-error prints as its class, SQLSTATE and message, the place it points at, its detail and hint.
+error prints as its class, SQLSTATE and message, the place it points at, its detail and hint. EXPLAIN prints its
+estimates only if it has the option COSTS.
 
 In the script of a rule of the optimizer each EXPLAIN prints the plan without the rule and with it. Every other
 statement must answer the same in both ways.
@@ -34,6 +35,7 @@ _Run: TypeAlias = Callable[[str, Row], list[str]]
 """From a statement and its parameters to what it prints."""
 
 _ERROR: Final = re.compile(r"\w+Error [0-9A-Z]{5}: ")
+COSTS: Final = re.compile(r"  \(cost=[^)]*\)")
 _VALUES: Final = re.compile(r"^-- values: (\[.*\])\n", re.MULTILINE)
 
 
@@ -92,17 +94,17 @@ def _outputs(text: str, first_parameters: Row, run: _Run) -> list[str]:
 
 def _printed(sql: str, parameters: Row, database: SqlDatabase) -> list[str]:
     try:
-        return _describe(database.execute(sql, parameters))
+        return _describe(database.execute(sql, parameters), shows_costs="COSTS" in sql)
     except (SqlError, OperationRefusedError) as error:
         return _describe_error(error, sql)
 
 
-def _describe(result: Result) -> list[str]:
+def _describe(result: Result, *, shows_costs: bool) -> list[str]:
     tag = result.completion.tag
     if not result.columns:
         return [tag]
     if tag == "EXPLAIN":
-        return [str(row[0]) for row in result.rows]
+        return [str(row[0]) if shows_costs else COSTS.sub("", str(row[0])) for row in result.rows]
     names = [f"{column.name}:{column.type_name.lower()}" for column in result.columns]
     table = [names, *(list(map(literal, row)) for row in result.rows)]
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]

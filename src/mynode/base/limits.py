@@ -98,6 +98,14 @@ KEPT_CATALOGS: Final = 16
 PLAN_CACHE_ENTRIES: Final = 1_024
 PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
+PLAN_VARIANTS: Final = 32
+"""How many plans one statement can have for rare and common values of its parameters."""
+KEPT_STATISTICS: Final = 256
+"""The number of tables whose decoded statistics a node caches."""
+SAMPLE_LEAVES: Final = 400
+SAMPLE_BYTES: Final = 4 * MIB
+SAMPLE_VALUES: Final = 400_000
+"""ANALYZE reads this many leaves of a table, about 20,000 rows, and keeps at most this much of them."""
 ROWS_INDEXED_AT_ONCE: Final = 5_000
 """If a table has more rows, its new index is built in batches, while others write to the table."""
 INDEX_BATCH_ROWS: Final = 250

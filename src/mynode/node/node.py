@@ -14,6 +14,7 @@ from typing import Final
 import structlog
 import trio
 
+from mynode.actors.auxiliary.analyzer import AnalyzerActor
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.auxiliary.errands import ErrandsActor
@@ -302,6 +303,19 @@ class Node:
             random=self._surroundings.random,
         )
 
+    def _make_analyzer(self) -> AnalyzerActor:
+        def is_responsible() -> bool:
+            known = self.raft.leader.value
+            return known is not None and known.leader == self._identity.node_id and self.formats.all_upgraded()
+
+        return AnalyzerActor(
+            front=self.front,
+            newest_view=lambda: self.newest_view.value,
+            catalog_of=self._engine.committed_catalog,
+            is_responsible=is_responsible,
+            random=self._surroundings.random,
+        )
+
     def _make_transactions(self) -> None:
         self._proposal_ids = ProposalIds(self._surroundings.random)
         self._formats: dict[NodeId, int] = {}
@@ -445,6 +459,7 @@ class Node:
             nursery.start_soon(self._ticker.run, self.raft.tick)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)
             nursery.start_soon(self._make_sweeper().run)
+            nursery.start_soon(self._make_analyzer().run)
             nursery.start_soon(self._links.run)
             nursery.start_soon(self._alarms.run)
 

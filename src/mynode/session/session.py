@@ -267,8 +267,9 @@ class Session:
             data.block_for("LOCK TABLE")
         if parsed.is_read_only or as_of(parsed) is not None:
             return self._autocommit.read(request, parsed)
-        if data.state.settings.is_read_only and isinstance(parsed.ast, ast.Query) and not request.is_retry:
-            return self._autocommit.read(request, parsed)  # `nextval` refuses to run there.
+        may_only_read = isinstance(parsed.ast, ast.Query | ast.Maintain) and not request.is_retry
+        if may_only_read and data.state.settings.is_read_only:
+            return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
         return self._autocommit.write(request, parsed)
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:

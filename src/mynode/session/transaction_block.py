@@ -167,9 +167,10 @@ class TransactionBlock:
         """Check that a READ ONLY transaction does not write. Raises `ReadOnlyTransactionError`.
 
         A query can write only by a function such as `nextval`, which then raises this error itself. So does DO.
+        ANALYZE only warns.
         """
         is_allowed = parsed.is_read_only or isinstance(
-            parsed.ast, ast.Query | ast.Notify | ast.LockTable | ast.RoutineStatement
+            parsed.ast, ast.Query | ast.Notify | ast.LockTable | ast.RoutineStatement | ast.Maintain
         )
         if self.is_read_only and not is_allowed:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")

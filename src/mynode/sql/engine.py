@@ -18,14 +18,15 @@
 
 Parsing and planning take longer than running a short statement, so the engine caches the results of both. A plan is
 reused for other parameter values, and for texts that differ only in their literals (`syntax.similar`). It is replaced
-if the catalog changes, or if a table has become much larger or smaller.
+if the catalog changes, or if it relies on a table that has new statistics or has become much larger or smaller. For
+rare and for common values, it can have several variants (`execution.variants`).
 
 This file has the same order: first the engine that drives the steps, then each step.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import replace
@@ -75,13 +76,15 @@ from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
+from mynode.sql.execution.variants import by_values
 from mynode.sql.functions.sequences import calls_sequence
-from mynode.sql.optimizer.optimizer import optimize
+from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
+from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.rewriting import Rule
-from mynode.sql.optimizer.table_sizes import CountRows, TableSizes, row_counter
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.declared_types import declared_types as types_of_columns
 from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.plan.knowledge import Knowledge, ValueTest
 from mynode.sql.plan.result import ColumnInfo, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -89,7 +92,6 @@ from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse, parse_stored_query
 from mynode.sql.syntax.similar import General, Opening, Shape, general_of, opening_of, shape_of
-from mynode.storage.tree import Tree
 from mynode.values.types import JSON, TEXT, Row, SqlType, python_types
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
@@ -117,7 +119,7 @@ class SqlEngine:
 
     Args:
         plan_cache_entries: how many syntax trees and plans it keeps.
-        counts_rows: whether the optimizer uses the row counts of the tables.
+        counts_rows: whether the optimizer counts the rows of tables that have no statistics.
         without_rule: a rule of the optimizer to leave out, for tests.
 
     Attributes:
@@ -188,10 +190,9 @@ class SqlEngine:
         """
         catalog = self.catalog(source)
         value_types = python_types(parameters)
-        tree = _tree_of(source)
         key = (parsed.text, session_context(), catalog.database, catalog.version, value_types, declared)
         prepared = self._prepared.get(key)
-        if prepared is not None and prepared.sizes.still_hold(tree):
+        if prepared is not None and prepared.assumptions.still_hold(source):
             if not prepared.needs.are_met:
                 with _errors_depend_on_catalog(source):
                     prepared.needs.check(catalog)
@@ -206,7 +207,7 @@ class SqlEngine:
         declared_types = types_by_number(declared, catalog) if declared else {}
 
         def plan_with(types: DeclaredTypes) -> _Planned:
-            return self._plan(parsed, catalog, {**types, **declared_types}, tree)
+            return self._plan(parsed, catalog, {**types, **declared_types}, source)
 
         with _errors_depend_on_catalog(source):
             planned = _plan_for_values(value_types, plan_with)
@@ -243,12 +244,14 @@ class SqlEngine:
         self._parsed.put(parsed.text, len(parsed.text), exact)
         return exact
 
-    def _plan(self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, tree: Tree) -> _Planned:
+    def _plan(
+        self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, source: ReadView | Transaction
+    ) -> _Planned:
         key = (parsed.text, session_context(), catalog.database, catalog.version, tuple(declared.items()))
         planned = self._planned.get(key)
-        if planned is None or not planned.sizes.still_hold(tree):
-            count_rows = row_counter(tree) if self._counts_rows else None
-            planned = _plan(parsed, catalog, ParameterTypes(declared), count_rows, self._without_rule)
+        if planned is None or not planned.assumptions.still_hold(source):
+            types = ParameterTypes(declared)
+            planned = _plan(parsed, catalog, types, source, self._without_rule, counts_rows=self._counts_rows)
             self._planned.put(key, len(parsed.text), planned)
         planned.needs.check(catalog)
         return planned
@@ -266,7 +269,7 @@ class SqlEngine:
         parsed = self._parse_exactly(parsed)
         with _errors_depend_on_catalog(source):
             catalog = self.catalog(source)
-            planned = self._plan(parsed, catalog, types_by_number(declared, catalog), _tree_of(source))
+            planned = self._plan(parsed, catalog, types_by_number(declared, catalog), source)
         return planned.parameter_types, planned.columns
 
     def check_prepared(self, parsed: ParsedStatement, source: ReadView | Transaction) -> None:
@@ -274,7 +277,7 @@ class SqlEngine:
         prepare = _prepare_of(parsed)
         statement = ParsedStatement(parsed.text, prepare.statement, is_read_only=False, control=None)
         with _errors_depend_on_catalog(source):
-            self._plan(statement, self.catalog(source), declared_types(prepare), _tree_of(source))
+            self._plan(statement, self.catalog(source), declared_types(prepare), source)
 
     def called(self, prepare: ParsedStatement, call: ast.Execute) -> ParsedStatement:
         """The statement that this EXECUTE runs, or that EXPLAIN EXECUTE explains."""
@@ -288,7 +291,7 @@ class SqlEngine:
         statement = self._parse_exactly(self.parse(tree.text))
         try:
             with _errors_depend_on_catalog(source):
-                used = self._plan(statement, self.catalog(source), declared, _tree_of(source)).parameter_types
+                used = self._plan(statement, self.catalog(source), declared, source).parameter_types
         except SqlError as error:
             error.position = None  # It is a position in the text of PREPARE, not of EXECUTE.
             raise
@@ -329,10 +332,6 @@ class SqlEngine:
                 known.catalog = Catalog.load(source, database)
             known.checked_at = source.version
         return known.catalog
-
-
-def _tree_of(source: ReadView | Transaction) -> Tree:
-    return source.tree if isinstance(source, ReadView) else source.view.tree
 
 
 def _prepare_of(parsed: ParsedStatement) -> ast.Prepare:
@@ -400,6 +399,8 @@ def _locks_rows(text: str, tree: ast.Statement) -> bool:
 def _is_read_only(tree: ast.Statement) -> bool:
     if isinstance(tree, ast.Explain) and tree.options.analyze:
         return isinstance(tree.statement, ast.Query)
+    if isinstance(tree, ast.Maintain) and tree.analyzed is not None:
+        return False
     return isinstance(tree, _READ_ONLY)
 
 
@@ -414,7 +415,7 @@ class _Planned(Frozen):
         parameter_types: the types of the parameters in this plan.
         tables: the tables that it uses.
         views: the keys and the catalog records of the views that it uses.
-        sizes: the row counts for which the optimizer chose the plan.
+        assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether the plan can be better with literals instead of the parameters.
         needs: the privileges that it needs.
         insert_all, uses_routines: see `Builder`.
@@ -426,7 +427,7 @@ class _Planned(Frozen):
     parameter_types: tuple[SqlType, ...]
     tables: tuple[TableRows, ...]
     views: tuple[tuple[bytes, bytes], ...]
-    sizes: TableSizes
+    assumptions: Assumptions
     needs_literals: bool
     needs: Needs
     execute: Execute
@@ -462,16 +463,24 @@ def _plan(
     parsed: ParsedStatement,
     catalog: Catalog,
     parameters: ParameterTypes,
-    count_rows: CountRows | None,
-    without_rule: Rule | None,
+    source: ReadView | Transaction,
+    without_rule: Rule | None = None,
+    *,
+    counts_rows: bool = True,
 ) -> _Planned:
     tables = TableNames(catalog)
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     token = CALLED.set(calls)
     try:
-        node = optimize(Planner(tables, parameters).statement(parsed.ast), count_rows, without_rule)
-        builder = Builder(tables.used.values(), [routine for routine, _ in calls])
+        bound = with_computed_paths(Planner(tables, parameters).statement(parsed.ast))
+        knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
+        node = optimize(bound, knowledge, without_rule)
+        new_builder = partial(Builder, tuple(tables.used.values()), [routine for routine, _ in calls])
+        builder = new_builder()
         execute = builder.statement(node)
+        if knowledge.asked:
+            variant = partial(_variant, bound, knowledge, without_rule, new_builder)
+            execute = by_values(execute, tuple(knowledge.asked), variant)
         if catalog.routines and isinstance(node, plan.SchemaPlan):
             execute = routines.with_dependents(execute, node, parsed.ast)
         if tables.notices:
@@ -489,7 +498,7 @@ def _plan(
         CALLED.reset(token)
     database = catalog.database
     views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
-    sizes = TableSizes(tables.used.values(), count_rows)
+    assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
     used = tuple(builder.tables.values())
     has_expressions = any(index.expressions for rows in used for index in rows.table.indexes)
     needs_literals = has_expressions and depends_on_literals(node)
@@ -497,12 +506,26 @@ def _plan(
     calls_writer = any(routine.volatility == "v" for routine, _ in calls)
     writes = calls_writer or bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
     return _Planned(
-        *(_result_columns(node), parameters.types(), used, views, sizes, needs_literals, needs, execute),
+        *(_result_columns(node), parameters.types(), used, views, assumptions, needs_literals, needs, execute),
         insert_all=cache(partial(builder.insert_all, node)),
         uses_routines=builder.uses_routines,
         writes=writes and not (isinstance(node, plan.Explain) and not node.options.analyze),
         column_types=tuple(column.type for column in _plan_columns(node)) if parameters.variables else (),
     )
+
+
+def _variant(
+    bound: plan.Plan,
+    knowledge: Knowledge,
+    without_rule: Rule | None,
+    new_builder: Callable[[], Builder],
+    shares: Mapping[ValueTest, float],
+) -> Execute:
+    """The statement, optimized for parameter values that keep these shares of the rows."""
+    try:
+        return new_builder().statement(optimize(bound, knowledge.assuming(shares), without_rule))
+    except RecursionError:
+        raise StatementTooComplexError("the statement is nested too deeply") from None
 
 
 def _calls_sequence(view: View) -> bool:
@@ -516,7 +539,7 @@ def nested(
     """A statement inside a routine, and the types of its columns. Its parameters have their types already."""
     source = context.transaction
     with _errors_depend_on_catalog(source):
-        planned = _plan(parsed, context.unrecorded_catalog(), parameters, row_counter(_tree_of(source)), None)
+        planned = _plan(parsed, context.unrecorded_catalog(), parameters, source)
     load_catalog = context.load_catalog or unreachable("a catalog was loaded")
     types = planned.column_types or (TEXT,) * len(planned.columns)  # EXPLAIN has no plan for its column.
     return PreparedStatement(planned, tuple, (), load_catalog, is_read_only=parsed.is_read_only), types
@@ -573,7 +596,7 @@ class PreparedStatement:
         columns: the result columns; empty if it returns no rows.
         is_read_only: whether it cannot change data.
         needs: the privileges that it needs.
-        sizes: the row counts for which the optimizer chose the plan.
+        assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether the plan can be better with literals instead of the parameters.
         table_ids: the ids of the tables that it uses.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
@@ -587,11 +610,11 @@ class PreparedStatement:
         "_tables",
         "_text_types",
         "_views",
+        "assumptions",
         "columns",
         "is_read_only",
         "needs",
         "needs_literals",
-        "sizes",
         "table_ids",
         "uses_routines",
     )
@@ -609,7 +632,7 @@ class PreparedStatement:
         self.is_read_only = is_read_only and not planned.writes
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
-        self.sizes = planned.sizes
+        self.assumptions = planned.assumptions
         self.needs_literals = planned.needs_literals
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables

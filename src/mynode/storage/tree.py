@@ -18,11 +18,13 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
+from random import Random
 from typing import Final, final
 
 from mynode.base.errors import InvariantViolation
 from mynode.base.ids import Version
 from mynode.base.invariant import invariant
+from mynode.base.pausing import pause_if_due
 from mynode.storage.nodes import (
     HAS_TOMBSTONES,
     LONG_VALUE_BYTES,
@@ -133,6 +135,31 @@ class TreeReader:
         records below it is 1/4 + 1/4 * 1/4.
         """
         return max(0.0, self._share_below(high) - self._share_below(low)) * self.count
+
+    def sample_leaves(
+        self, low: bytes, high: bytes, most: int, random: Random
+    ) -> tuple[list[tuple[bytes, bytes]], float]:
+        """The key ranges of at most `most` leaves with keys in a range, and about how many such leaves there are.
+
+        Each leaf has the same chance, and the chosen ones are spread over the range. The walk goes down level by level,
+        and keeps at most `most` nodes of each. It reads no leaf but the first.
+        """
+        level: list[tuple[Node | Ref, bytes, bytes]] = [(self.root, low, high)]
+        weight = 1.0
+        while True:
+            below: list[tuple[Node | Ref, bytes, bytes]] = []
+            for child, start, end in level:
+                pause_if_due()
+                node = self._nodes[child] if isinstance(child, int) else child
+                if isinstance(node, Leaf):
+                    return [(start, end) for _, start, end in level], weight * len(level)
+                first, last = bisect_right(node.separators, start), bisect_left(node.separators, end)
+                edges = [start, *node.separators[first:last], end]
+                below += zip(node.children[first : last + 1], edges, edges[1:], strict=False)
+            step = len(below) / most
+            level = below if step <= 1 else [below[int((part + random.random()) * step)] for part in range(most)]
+            level = [each for each, before in zip(level, [None, *level], strict=False) if each is not before]
+            weight *= len(below) / len(level)
 
     def _share_below(self, key: bytes) -> float:
         node, share, width = self.root, 0.0, 1.0

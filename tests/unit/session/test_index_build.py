@@ -98,7 +98,7 @@ def test_it_is_built_in_batches(database: SessionDatabase) -> None:
     (index,) = indexes(database)
     assert index.is_ready
     assert check_indexes(database.machine.view()) == []
-    plan = session.execute("EXPLAIN SELECT * FROM t WHERE a = 3")
+    plan = session.execute("EXPLAIN (COSTS OFF) SELECT * FROM t WHERE a = 3")
     assert plan[0] == ("Index Scan using i on t",)
     assert len(session.execute("SELECT * FROM t WHERE a = 3")) == len(range(3, ROWS, 7))
 
@@ -130,7 +130,9 @@ def test_nobody_reads_it_before_it_is_ready(database: SessionDatabase) -> None:
     statement.step()
     while not statement.is_done:
         if not indexes(database)[0].is_ready:
-            assert database.session().execute("EXPLAIN SELECT * FROM t WHERE a = 3")[0] == ("Seq Scan on t",)
+            assert database.session().execute("EXPLAIN (COSTS OFF) SELECT * FROM t WHERE a = 3")[0] == (
+                "Seq Scan on t",
+            )
             assert len(database.session().execute("SELECT * FROM t WHERE a = 3")) == len(range(3, ROWS, 7))
         statement.step()
     assert statement.tag == "CREATE INDEX"
@@ -307,7 +309,7 @@ def test_in_a_transaction_only_small_tables(database: SessionDatabase) -> None:
     session.execute("BEGIN")
     session.execute("INSERT INTO small VALUES (1), (2), (2)")
     session.execute("CREATE INDEX s ON small (a)")
-    assert session.execute("EXPLAIN SELECT * FROM small WHERE a = 2")[0] == ("Index Scan using s on small",)
+    assert session.execute("EXPLAIN (COSTS OFF) SELECT * FROM small WHERE a = 2")[0] == ("Index Scan using s on small",)
     assert session.execute("SELECT count(*) FROM small WHERE a = 2") == [(2,)]
     session.execute("INSERT INTO small VALUES (2)")
     session.execute("COMMIT")

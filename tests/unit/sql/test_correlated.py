@@ -37,7 +37,7 @@ def database() -> SqlDatabase:
 @pytest.mark.parametrize("sql", QUERIES)
 def test_a_table_is_not_read_for_each_row(database: SqlDatabase, sql: str) -> None:
     """What the scans give out grows with the rows, not with their square."""
-    plan = [str(line) for (line,) in database.rows(f"EXPLAIN ANALYZE {sql}")]
+    plan = [str(line) for (line,) in database.rows(f"EXPLAIN (ANALYZE, COSTS OFF) {sql}")]
     examined = [int(line.partition("rows=")[2].partition(" ")[0]) for line in plan if "rows=" in line]
     assert sum(examined) < 30 * ROWS, "\n".join(plan)
 

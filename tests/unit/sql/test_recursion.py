@@ -50,7 +50,7 @@ def test_what_does_not_depend_on_the_round_is_read_once() -> None:
     database.execute("CREATE TABLE link (a INTEGER, b INTEGER)")
     database.execute(f"INSERT INTO link VALUES {', '.join(f'({n}, {n + 1})' for n in range(500))}")
     chain = "WITH RECURSIVE t (n) AS (SELECT 0 UNION ALL SELECT b FROM link JOIN t ON a = n) SELECT max(n) FROM t"
-    lines = [str(line) for (line,) in database.rows(f"EXPLAIN ANALYZE {chain}")]
+    lines = [str(line) for (line,) in database.rows(f"EXPLAIN (ANALYZE, COSTS OFF) {chain}")]
     assert database.rows(chain) == [(500,)]
     (scan,) = (line for line in lines if "Seq Scan on link" in line)
     assert scan.endswith("rows=500 loops=1)")

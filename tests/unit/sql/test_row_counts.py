@@ -37,7 +37,7 @@ def test_a_few_records_are_counted() -> None:
 
 
 def plan(database: SqlDatabase, sql: str) -> list[str]:
-    return [str(row[0]) for row in database.rows(f"EXPLAIN {sql}")]
+    return [str(row[0]) for row in database.rows(f"EXPLAIN (COSTS OFF) {sql}")]
 
 
 def test_a_small_table_looks_rows_of_a_big_one_up() -> None:

@@ -89,7 +89,7 @@ def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch:
     database.execute("CREATE TABLE job (id INTEGER PRIMARY KEY, status TEXT, tries INTEGER)")
     database.execute("INSERT INTO job VALUES (1, 'open', 0), (2, 'done', 1)")
     database.execute("CREATE INDEX open_jobs ON job (tries) WHERE status = 'open'")
-    explained = database.rows("EXPLAIN UPDATE job SET tries = 1 WHERE status = 'open'")
+    explained = database.rows("EXPLAIN (COSTS OFF) UPDATE job SET tries = 1 WHERE status = 'open'")
     assert any("open_jobs" in str(line) for line in explained)
     for tries in range(1, 5):
         updating = Transaction(database.view)

@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from random import Random
 from typing import Final
 
 import structlog
 import trio
 
+from mynode.actors.auxiliary.own_statements import run_own_statement
 from mynode.actors.rpc_front import RpcFrontActor
-from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
-from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.mvcc.view import ReadView
 from mynode.raft.membership import Membership
 from mynode.relation.names import TEMPORARY
 from mynode.relation.temporary import temporary_schemas
-from mynode.session.api import StatementRequest
 from mynode.session.data import SessionRegistry
-from mynode.session.settings import DATABASE, WITHOUT_LIMITS, Settings
-from mynode.session.state import SessionState
 
 log = structlog.get_logger(__name__)
 
@@ -76,20 +71,6 @@ class SweeperActor:
         return node not in self._membership().members
 
     async def _drop(self, database: str, schema: str) -> None:
-        settings = Settings({DATABASE: database, **WITHOUT_LIMITS})
-        request = StatementRequest(
-            self._random.randbytes(16),
-            *(1, f"DROP SCHEMA IF EXISTS {schema} CASCADE", (), 1000 * DEFAULT_STATEMENT_TIMEOUT_S),
-            is_retry=False,
-            floor=0,
-            state=SessionState(settings).encoded(),
-        )
-        with suppress(MyNodeError):
-            connection = self._front.connect()
-            try:
-                connection.submit([request])
-                for reply in await connection.replies():
-                    if reply.error is not None:
-                        log.info("temporary tables not dropped yet", schema=schema, error=reply.error.message)
-            finally:
-                connection.close()
+        sql = f"DROP SCHEMA IF EXISTS {schema} CASCADE"
+        if (error := await run_own_statement(self._front, self._random, database, sql, {})) is not None:
+            log.info("temporary tables not dropped yet", schema=schema, error=error.message)

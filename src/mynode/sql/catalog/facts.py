@@ -17,6 +17,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
+from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.privileges import database_named
 from mynode.sql.catalog.asked_privileges import has_any_privilege
@@ -299,7 +300,11 @@ class CatalogFacts:
             return None
         prefix, view = row_prefix(relation.of.id), self._transaction.view
         sampled = sum(1 for _ in islice(view.scan(prefix, prefix + ABOVE), _SAMPLED))
-        return sampled if sampled < _SAMPLED else max(sampled, int(view.tree.estimated_count(prefix, prefix + ABOVE)))
+        if sampled < _SAMPLED:
+            return sampled
+        records = view.tree.estimated_count(prefix, prefix + ABOVE)
+        statistics = statistics_of(self._transaction, relation.of.id)
+        return statistics.summary.rows if statistics and statistics.describes(records) else max(sampled, int(records))
 
     def pages(self, oid: int) -> int:
         """The size of a relation in PostgreSQL's pages."""

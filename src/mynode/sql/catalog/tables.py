@@ -44,9 +44,10 @@ STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
 CURSORS_TABLE: Final = "pg_catalog.pg_cursors"
 PREPARED_TABLE: Final = "pg_catalog.pg_prepared_statements"
+VALUES_TABLE: Final = "pg_catalog.pg_stats"
 _ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
 LIVE_TABLES: Final = frozenset(
-    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, *CLUSTER_TABLES)
+    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, VALUES_TABLE, *CLUSTER_TABLES)
 )
 """The tables whose rows come from the running node, not from the catalog."""
 FILLINGS: Final = {
@@ -124,7 +125,7 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
 
 
 def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
-    """The rows of one of the `LIVE_TABLES`, except the `CLUSTER_TABLES`."""
+    """The rows of one of the `LIVE_TABLES`, except `VALUES_TABLE` and the `CLUSTER_TABLES`."""
     if name == _ZONES_TABLE:
         return list(completed(name, "name abbrev utc_offset is_dst", _zones(now)))
     if settings is None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
-from mynode.sql.plan.explain import Measure, Summary, explain
+from mynode.sql.plan.explain import Estimate, Measure, Measures, Summary, explain
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
@@ -31,7 +31,7 @@ def measured(source: Batches, node: plan.QueryNode) -> Batches:
     return run
 
 
-def analyzed(execute: Execute, node: plan.Explain) -> Execute:
+def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, Estimate]) -> Execute:
     """Runs the statement to its end, including its writes, and returns the plan with the measurements."""
 
     def run(context: ExecutionContext) -> Execution:
@@ -50,7 +50,7 @@ def analyzed(execute: Execute, node: plan.Explain) -> Execute:
         if not isinstance(node.plan, plan.Select):
             context.measures[id(node.plan)] = Measure(max(0, completion.rows_affected), 1, seconds)
         read = f"{_counted(new_keys - keys, 'key')}, {_counted(new_ranges - ranges, 'range')}"
-        yield explain(node, context.measures, Summary(read, seconds))
+        yield explain(node, Measures(estimates, context.measures), Summary(read, seconds))
         return Completion("EXPLAIN", completion.rows_affected)
 
     return run

@@ -17,6 +17,7 @@ from typing import Final, assert_never
 from mynode.base.pausing import with_pauses
 from mynode.relation.catalog import relation_keys
 from mynode.relation.names import RelationKey, name_of, schema_of, search_path
+from mynode.relation.paths import AccessPath
 from mynode.relation.records import scan_decoder
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
@@ -56,14 +57,15 @@ from mynode.sql.execution.kept_filter import Lookup, kept_filter
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import row_check
-from mynode.sql.execution.scan import Given, key_points, key_range, row_at, scan, whole
+from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.shared import shared
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.windows import WindowStep, windowed
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
-from mynode.sql.plan.explain import explain
+from mynode.sql.optimizer.costs import estimates_of
+from mynode.sql.plan.explain import Measures, explain
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Case,
@@ -174,6 +176,8 @@ class Builder:
                 return execute
             case plan.LockTables():
                 return schema_changes.lock_tables(node)
+            case plan.Analyze():
+                return operators.analyzing(node)
             case plan.Nothing(tag):
                 return schema_changes.nothing(tag)
             case plan.ShowTables():
@@ -184,9 +188,9 @@ class Builder:
                 )
             case plan.Explain(options=options) if options.analyze:
                 self._measures = True
-                return analyzed(self.statement(node.plan), node)
+                return analyzed(self.statement(node.plan), node, estimates_of(node))
             case plan.Explain():
-                lines = explain(node)
+                lines = explain(node, Measures(estimates_of(node)))
                 return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
         assert_never(node)
 
@@ -411,16 +415,10 @@ class Builder:
                 return scan(rows, path, whole(path.limits), give)
             case plan.KeyPoints(keys, null_ordinals):
                 return key_points(rows, path, Compiler().value_rows(keys), len(keys[0]), null_ordinals, give)
-            case plan.KeyRange(prefix, low, high):
-                bounds = [bound.value for bound in (low, high) if bound is not None]
-                limits = key_range(
-                    path,
-                    Compiler().values([*prefix, *bounds]),
-                    len(prefix),
-                    None if low is None else low.inclusive,
-                    None if high is None else high.inclusive,
-                )
-                return scan(rows, path, limits, give)
+            case plan.KeyRange():
+                return scan(rows, path, _limits(path, node.access), give)
+            case plan.KeyRanges(ranges):
+                return key_ranges(rows, path, [_limits(path, each) for each in ranges], give)
         assert_never(node.access)
 
     def _kept_filter(self, node: plan.Filter) -> Batches:
@@ -615,6 +613,13 @@ def _fires_triggers(node: plan.ChangePlan) -> bool:
 def _below_filter(node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:
     """For an ordinary filter, its input and its condition; for other nodes, the node and None."""
     return (node.input, node.condition) if isinstance(node, plan.Filter) and not node.kept else (node, None)
+
+
+def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
+    low, high = access.low, access.high
+    values = Compiler().values([*access.prefix, *(bound.value for bound in (low, high) if bound is not None)])
+    inclusive = (None if bound is None else bound.inclusive for bound in (low, high))
+    return key_range(path, values, len(access.prefix), *inclusive)
 
 
 def _given(node: plan.Scan) -> Given:

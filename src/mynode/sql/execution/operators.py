@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from importlib import import_module
+from types import ModuleType
 from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
+from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
+from mynode.sql import plan
 from mynode.sql.catalog.activity import CLUSTER_TABLES
 from mynode.sql.catalog.system_tables import system_tables
-from mynode.sql.catalog.tables import LIVE_TABLES, completed, live_rows, system_rows, system_rows_with
+from mynode.sql.catalog.tables import LIVE_TABLES, VALUES_TABLE, completed, live_rows, system_rows, system_rows_with
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
 from mynode.sql.execution.spool import Spool
@@ -34,6 +39,16 @@ def notifying(channel: str, payload: str) -> Execute:
     return without_rows(run)
 
 
+def _statistics() -> ModuleType:
+    with late_import("statistics"):
+        return import_module("mynode.sql.execution.statistics")
+
+
+def analyzing(node: plan.Analyze) -> Execute:
+    """ANALYZE."""
+    return without_rows(partial(_statistics().analyze_tables, node))
+
+
 def catalog_rows(name: str, unused: frozenset[int]) -> Batches:
     """All rows of a system table. The columns at the `unused` ordinals may have any value."""
     if name in LIVE_TABLES:
@@ -46,14 +61,24 @@ def _estimated_rows(context: ExecutionContext, row: Row) -> int:
     return context.facts().row_count(int(str(row[0]))) or 0
 
 
+def _activity(column: str, context: ExecutionContext, row: Row) -> Value:
+    found: Value = _statistics().activity(column, context, row)
+    return found
+
+
 _State: TypeAlias = Callable[[ExecutionContext, Row], Value]
+_OF_ANALYZE: Final = ("n_mod_since_analyze", "last_analyze", "last_autoanalyze", "analyze_count", "autoanalyze_count")
+_OF_TABLES: Final[Mapping[str, _State]] = {
+    "n_live_tup": _estimated_rows,
+    **{column: partial(_activity, column) for column in _OF_ANALYZE},
+}
 _CHANGING: Final[Mapping[str, Mapping[str, _State]]] = {
     "pg_catalog.pg_sequences": {"last_value": lambda context, row: with_last_value(context, row)[-1]},
     "pg_catalog.pg_class": {
         "reltuples": lambda context, row: float(_estimated_rows(context, row)),
         "relpages": lambda context, row: context.facts().pages(int(str(row[0]))),
     },
-    **{f"pg_catalog.pg_stat_{whose}_tables": {"n_live_tup": _estimated_rows} for whose in ("user", "all")},
+    **{f"pg_catalog.pg_stat_{whose}_tables": _OF_TABLES for whose in ("user", "all")},
 }
 """The columns whose values change while the catalog does not. They are computed only for queries that use them."""
 
@@ -71,6 +96,8 @@ def _with_state(rows: Sequence[Row], changing: Mapping[int, _State], context: Ex
 
 
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
+    if name == VALUES_TABLE:
+        return list(completed(name, _statistics().VALUE_COLUMNS, _statistics().value_rows(context)))
     if name in CLUSTER_TABLES and context.settings is not None:
         columns, rows = CLUSTER_TABLES[name]
         return list(completed(name, columns, rows(context)))

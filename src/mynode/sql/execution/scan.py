@@ -116,6 +116,22 @@ def key_range(
     return limits
 
 
+def key_ranges(rows: TableRows, path: AccessPath, ranges: Sequence[Limits], give: Given) -> Batches:
+    """The rows in any of several ranges of a path, in its order. The ranges may overlap."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        merged: list[KeyLimits] = []
+        for low, high in sorted(limits(context) for limits in ranges):
+            if merged and low <= merged[-1][1]:
+                merged[-1] = merged[-1][0], max(merged[-1][1], high)
+            else:
+                merged.append((low, high))
+        for limits in reversed(merged) if give.reverse else merged:
+            yield from scan(rows, path, whole(limits), give)(context)
+
+    return run
+
+
 def key_points(
     rows: TableRows,
     path: AccessPath,

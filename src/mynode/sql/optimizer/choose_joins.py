@@ -22,7 +22,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import cost_of
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
@@ -61,8 +61,14 @@ def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
         return hashed
     best = min(lookups, key=cost_of)
     is_quadratic = not hashed.keys and estimated_rows(hashed.right) > FEW_LOOKUPS
-    is_cheap = estimated_rows(best.left) <= FEW_LOOKUPS or cost_of(best) < cost_of(hashed)
+    is_cheap = _are_few(best) or cost_of(best) < cost_of(hashed)
     return best if is_quadratic or is_cheap else hashed
+
+
+def _are_few(lookups: plan.LookupJoin) -> bool:
+    """Whether there are few look-ups, and they are not known to read most of their table anyway."""
+    analyzed = (each for each in nodes(lookups.right) if isinstance(each, plan.Scan) and has_statistics(each))
+    return estimated_rows(lookups.left) <= min([FEW_LOOKUPS, *(scan.table_rows / 4 for scan in analyzed)])
 
 
 def _smaller_right(node: plan.Join) -> plan.Join:
@@ -140,7 +146,8 @@ def _catalog_lookup(
 
 def _is_by_key(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
     """Whether the keys that the scan reads are determined by the current row of the left side."""
-    if isinstance(scan.access, plan.KeyRange) and not scan.access.prefix:
+    ranges = scan.access.ranges if isinstance(scan.access, plan.KeyRanges) else (scan.access,)
+    if any(isinstance(each, plan.KeyRange) and not each.prefix for each in ranges):
         return False
     return bool(outer_columns(scan) & left)
 

@@ -3,39 +3,59 @@
 The constants are rough measurements of this engine. Only their ratios matter, because costs are only compared with each
 other. Row counts come from `estimate`. For example, to join 10,000 rows with 10,000 others, both read from tables:
 
-    hash join                 10,000 * PROBED + 10,000 * HASHED               11,000
-    a look-up for each row    10,000 * (RUN + 1 * READ)                       63,000
-    every row with every row  10,000 * 10,000 * PAIRED                    20,000,000
+    hash join                 10,000 * PROBED + 10,000 * HASHED                3,000
+    a look-up for each row    10,000 * (RUN + 1 * READ)                      202,000
+    every row with every row  10,000 * 10,000 * PAIRED                    10,000,000
 """
 
 from __future__ import annotations
 
 from typing import Final
 
+from mynode.relation.paths import AccessPath
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.plan.parts import inputs
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.rewriting import change_top
+from mynode.sql.plan.explain import Estimate
+from mynode.sql.plan.expressions import Constant, Expression
+from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
-READ: Final = 0.3
+READ: Final = 0.2
 """Reading one row in the order of its table."""
-FETCHED: Final = 2.0
+FETCHED: Final = 5.0
 """Reading one row that an index entry leads to."""
-RUN: Final = 6.0
-"""Restarting a sub-plan for one outer row."""
-HASHED: Final = 0.6
+RUN: Final = 20.0
+"""Starting a scan, or restarting a sub-plan for one outer row."""
+HASHED: Final = 0.2
 """Putting one row into a hash table."""
-PROBED: Final = 0.5
+PROBED: Final = 0.1
 """Looking up the partners of one row in a hash table."""
-PAIRED: Final = 0.2
-"""Making and testing one pair of rows."""
+PAIRED: Final = 0.1
+"""Making and testing one pair of rows; also computing a row."""
+SORTED: Final = 0.5
+"""Sorting one row among others."""
+
+_READ_BLINDLY: Final = 2.5
+"""Reading one row of a whole table without statistics. It is high, because the shares that are guessed for such a table
+are often far too great, and an index is the safer choice."""
+_MOST_ROWS: Final = 0.2
+"""An index is not worth reading for this share of a table."""
+_SMALL_TABLE: Final = 1_000
+_PAGE_ROWS: Final = 100
+"""The guess for a LIMIT or OFFSET that is known only at run time."""
 
 
 def cost_of(node: plan.QueryNode) -> float:
     """The cost of running a node and everything below it once."""
     match node:
-        case plan.Scan(path=path):
-            by_index = path is not None and not path.is_primary
-            return RUN + estimated_rows(node) * (FETCHED if by_index else READ)
+        case plan.Scan() if reads_most_rows(node):
+            return RUN + node.table_rows * (READ + PAIRED)
+        case plan.Scan(search=plan.IndexSearch()):
+            return RUN + estimated_rows(node) * FETCHED
+        case plan.Scan(path=None) if not has_statistics(node):
+            return RUN + node.table_rows * _READ_BLINDLY
+        case plan.Scan():
+            return RUN + estimated_rows(node) * row_cost(node.path)
         case plan.CatalogRows():
             return RUN + estimated_rows(node) * READ
         case plan.LookupJoin():
@@ -44,12 +64,68 @@ def cost_of(node: plan.QueryNode) -> float:
             rows = estimated_rows(node.left), estimated_rows(node.right)
             return cost_of(node.left) + cost_of(node.right) + matching_cost(*rows, hashed=bool(node.keys))
         case plan.Apply():
-            return cost_of(node.input) + estimated_rows(node.input) * cost_of(node.subquery)
+            runs = estimated_rows(node.input) if outer_columns(node.subquery) else 1
+            return cost_of(node.input) + runs * cost_of(node.subquery)
         case plan.Limit():
-            return RUN + estimated_rows(node) * PAIRED  # roughly: the input usually stops when the limit is reached
+            total = cost_of(node.input)
+            first = _cost_of_first_row(node.input, total)
+            wanted = wanted_rows(node.limit, node.offset) if node.limit else float("inf")
+            return first + (total - first) * min(1, wanted / max(1, estimated_rows(node.input)))
+        case plan.Sort():
+            return cost_of(node.input) + estimated_rows(node.input) * SORTED
+        case plan.Aggregation() | plan.Distinct():
+            return cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
+
+
+def _cost_of_first_row(node: plan.QueryNode, total: float) -> float:
+    """The part of the node's total cost that comes before its first row."""
+    first = 0.0
+    while not isinstance(node, plan.Sort | plan.Aggregation):
+        below = inputs(node)
+        if not below:
+            return min(first, total)
+        if isinstance(node, plan.Join):
+            first += cost_of(node.right) + estimated_rows(node.right) * HASHED
+        node = below[0]
+    return min(first + cost_of(node), total)
+
+
+def wanted_rows(*counts: Expression | None) -> float:
+    """The sum of a LIMIT and its OFFSET."""
+    values = (count.value if isinstance(count, Constant) else _PAGE_ROWS for count in counts if count is not None)
+    return sum(max(0, value) if isinstance(value, int) else _PAGE_ROWS for value in values)
+
+
+def row_cost(path: AccessPath | None) -> float:
+    """The cost of reading one row by this path."""
+    return READ if path is None or path.is_primary else FETCHED
+
+
+def reads_most_rows(scan: plan.Scan) -> bool:
+    """Whether statistics show that the scan fetches so many rows by its index that `skip_index` will replace it."""
+    if scan.path is None or scan.path.is_primary or scan.is_ordered or scan.bare or scan.key is not None:
+        return False
+    if not has_statistics(scan) or scan.table_rows < _SMALL_TABLE or outer_columns(scan):
+        return False
+    return estimated_rows(scan) >= scan.table_rows * _MOST_ROWS
 
 
 def matching_cost(left_rows: float, right_rows: float, *, hashed: bool) -> float:
     """The cost of finding the matching pairs of rows: by a hash table of the right side, or by testing every pair."""
     return left_rows * PROBED + right_rows * HASHED if hashed else left_rows * right_rows * PAIRED
+
+
+def estimates_of(statement: plan.Explain) -> dict[int, Estimate]:
+    """The estimates that EXPLAIN shows, by the `id()` of each query node."""
+    found: dict[int, Estimate] = {}
+
+    def note(top: plan.QueryNode) -> plan.QueryNode:
+        for node in nodes(top):
+            total = cost_of(node)
+            found[id(node)] = Estimate.of(_cost_of_first_row(node, total), total, estimated_rows(node), node.columns)
+        return top
+
+    if not statement.options.without_costs:
+        change_top(statement, note)
+    return found

@@ -1,24 +1,29 @@
-"""Estimates how many rows a plan node returns, from the row counts of its tables and the form of its conditions.
+"""Estimates how many rows a plan node returns, from the row counts of its tables and the shares of its conditions.
 
-Row counts come from `table_sizes`. There are no statistics about values, so each form of condition keeps a fixed share
-of the rows, as in Selinger et al., "Access Path Selection in a Relational Database Management System", SIGMOD 1979,
-section 4. A column is known to have as many different values as rows if an index, or the primary key, makes it unique.
+Row counts come from `assumptions`, and shares from `selectivity`. An equality between two tables keeps one pair of rows
+for each distinct value of the column that has more of them. Without statistics, a column is known to have as many
+distinct values as rows only if an index, or the primary key, makes it unique.
 
-For example, with 10,000 customers and 50,000 orders:
+For example, with 10,000 customers in 40 cities, and 50,000 orders:
 
-    customers WHERE name = 'Ada'                 10,000 * 0.1                  1,000 rows
+    customers WHERE city = $1                    10,000 / 40                     250 rows
     customers WHERE id = 7                       one point of a unique path        1 row
     orders JOIN customers ON customer_id = id    50,000 * 10,000 / 10,000     50,000 rows
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Sequence
 from math import prod
 from typing import Final, assert_never
 
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, InList, PlanColumn, conjuncts
+from mynode.sql.optimizer.comparisons import equated
+from mynode.sql.optimizer.implied_conditions import implied
+from mynode.sql.optimizer.selectivity import FILTERED, RANGE, KnownColumn, known, known_column, origin, passing_share
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, columns_in, conjuncts
 
 _CATALOG_ROWS: Final = 1_000.0
 """The assumed number of rows in a system table."""
@@ -32,18 +37,16 @@ _FUNCTION_ROWS: Final = 10.0
 """A guess for functions in FROM, such as `generate_series(1, n)`, whose row count is known only at run time."""
 _TURNS: Final = 10
 """A guess for WITH RECURSIVE: how often its right side runs."""
-_FILTERED: Final = 0.25
-"""The share of rows that pass a condition of unknown form."""
-_RANGE: Final = 0.1
-"""The share of rows that pass one bound of a range, or an equality without an index; also groups per row."""
 _EQUAL: Final = 0.02
 """The share of rows with the same value in one column of an index."""
 _SEARCHED: Final = 0.002
 """The share of rows that a search of an inverted index leaves."""
 _MATCHED: Final = 0.5
 """The share of rows that pass an EXISTS, or a NOT EXISTS."""
+_UNMATCHED: Final = 0.1
+"""The least share of rows that pass a NOT EXISTS: hardly anybody asks for rows that cannot exist."""
 _ROWS_PER_VALUE: Final = 10
-"""Rows that share a value of a column that is not unique, in a large table."""
+"""Rows that share a value of a column that is not unique, in a large table; also rows per group."""
 _FEWEST_VALUES: Final = 1 / _EQUAL
 """The number of distinct values in a non-unique column of a small table."""
 
@@ -62,15 +65,19 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.Scan():
             return _scanned(node)
         case plan.Filter():
-            return estimated_rows(node.input) * prod(map(_passing_share, conjuncts(node.condition)))
-        case plan.Project() | plan.Distinct() | plan.FirstOfEach() | plan.TiedLimit() | plan.Apply():
+            return _filtered(node)
+        case plan.Project() | plan.TiedLimit() | plan.Apply():
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
-            return min(estimated_rows(node.input), most)
+            return min(estimated_rows(node.input), max(most, 0))
         case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Shared() | plan.Barrier():
             return estimated_rows(node.input)
+        case plan.Distinct():
+            return _groups(tuple(map(ColumnValue, node.columns)), node.input, 1)
+        case plan.FirstOfEach():
+            return _groups(node.keys, node.input, 1)
         case plan.Aggregation():
-            return max(1, estimated_rows(node.input) * _RANGE) if node.keys else 1
+            return max(1, _groups(node.keys, node.input, _ROWS_PER_VALUE)) if node.keys else 1
         case plan.Join() | plan.LookupJoin() if node.rows is not None:
             return node.rows
         case plan.Join():
@@ -92,83 +99,224 @@ def rows_with_value(column: PlanColumn) -> float:
         return 1
     if column.name.endswith("name") and column.name != "schemaname":
         return _SAME_NAME
-    return _SAME_OBJECT if column.name.endswith(_OBJECTS) else _CATALOG_ROWS * _FILTERED
+    return _SAME_OBJECT if column.name.endswith(_OBJECTS) else _CATALOG_ROWS * FILTERED
+
+
+# --- tables -----------------------------------------------------------------------------------------------------------
+
+
+def table_rows(scan: plan.Scan) -> float:
+    """The rows of the whole table. The plan then depends on the table's size and statistics."""
+    if scan.knowledge is not None:
+        scan.knowledge.is_used = True
+    return scan.table_rows
+
+
+def has_statistics(scan: plan.Scan) -> bool:
+    """Whether the scan's table has rows that were analyzed. The plan then depends on the answer."""
+    table_rows(scan)
+    found = scan.knowledge and scan.knowledge.statistics.get(scan.table.id)
+    return bool(found and found.records)
+
+
+def finds_single_rows(scan: plan.Scan) -> bool:
+    """Whether the scan looks up whole keys of a unique path."""
+    path, access = scan.path, scan.access
+    if path is None or not isinstance(access, plan.KeyPoints):
+        return False
+    return path.is_unique and len(path.columns) == len(access.keys[0]) and not access.null_ordinals
 
 
 def _scanned(scan: plan.Scan) -> float:
+    rows = table_rows(scan)
     if scan.search is not None and scan.path is None:
         return max(1, scan.table_rows * _SEARCHED)
     match scan.access:
         case plan.FullScan():
-            return scan.table_rows * prod(map(_passing_share, scan.settled))  # the conditions of a partial index
-        case plan.KeyPoints(keys, null_ordinals):
-            path = scan.path
-            is_whole = path is not None and path.is_unique and len(path.columns) == len(keys[0]) and not null_ordinals
-            return len(keys) * (1 if is_whole else max(1, scan.table_rows * _EQUAL ** len(keys[0])))
-        case plan.KeyRange(prefix, low, high):
-            narrowed = _RANGE if low is None or high is None else _RANGE * _RANGE
-            return max(1, scan.table_rows * _EQUAL ** len(prefix) * narrowed)
-    assert_never(scan.access)
+            return rows * passing_share(scan.settled, scan)  # the conditions of a partial index
+        case plan.KeyPoints(keys) if finds_single_rows(scan):
+            return len(keys)
+        case plan.KeyPoints():
+            share = _share_of_points(scan, scan.access)
+        case plan.KeyRange():
+            share = _share_of_range(scan, scan.access)
+        case plan.KeyRanges(ranges):
+            share = sum(_share_of_range(scan, each) for each in ranges)
+        case _:
+            assert_never(scan.access)
+    partial = next((computed.conditions for computed in scan.computed if computed.path == scan.path), ())
+    if partial and has_statistics(scan):
+        share *= passing_share(partial, scan)
+    return max(1, rows * min(1, share))
 
 
-def _passing_share(condition: Expression) -> float:
-    """The share of rows that pass a condition on one input."""
-    return _RANGE if _is_equality(condition) or isinstance(condition, InList) else _FILTERED
+def _key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
+    """A column of the scan's path, unless it is an expression or has no statistics."""
+    columns = () if scan.path is None else scan.path.columns[number : number + 1]
+    return known_column(scan, columns[0].ordinal) if columns and columns[0].expression is None else None
 
 
-def _is_equality(condition: Expression) -> bool:
-    return isinstance(condition, Call) and condition.function.is_operator and condition.function.name == "="
+def _share_of_values(scan: plan.Scan, number: int, values: Sequence[Expression]) -> float:
+    column = _key_column(scan, number)
+    return len(values) * _EQUAL if column is None else column.share(("=",) * len(values), values)
+
+
+def _share_of_points(scan: plan.Scan, points: plan.KeyPoints) -> float:
+    share = float(len(points.keys))
+    for number, all_values in enumerate(zip(*points.keys, strict=True)):
+        if number in points.null_ordinals and (column := _key_column(scan, number)) is not None:
+            share *= column.statistics.values.null_share
+        else:
+            values = tuple(dict.fromkeys(all_values))
+            share *= _share_of_values(scan, number, values) / len(values)
+    return max(share, len(points.keys) / scan.table_rows)
+
+
+def _share_of_range(scan: plan.Scan, access: plan.KeyRange) -> float:
+    share = prod(_share_of_values(scan, number, (value,)) for number, value in enumerate(access.prefix))
+    if access.low is not None and access.low.inclusive and access.low == access.high:
+        return share * _share_of_values(scan, len(access.prefix), (access.low.value,))
+    column = _key_column(scan, len(access.prefix))
+    bounds = [(symbol, bound) for symbol, bound in ((">", access.low), ("<", access.high)) if bound is not None]
+    if column is None:
+        return share * RANGE ** max(1, len(bounds))
+    if not bounds:
+        return share * (1 - column.statistics.values.null_share)
+    operators = [symbol + "=" * bound.inclusive for symbol, bound in bounds]
+    return share * column.share(operators, [bound.value for _, bound in bounds])
+
+
+def _filtered(node: plan.Filter) -> float:
+    rows, conditions, below = estimated_rows(node.input), conjuncts(node.condition), node.input
+    if isinstance(below, plan.Scan) and has_statistics(below) and not finds_single_rows(below):
+        # From the whole table, because the filter may repeat a condition by which the scan has chosen its keys.
+        return min(rows, max(1, below.table_rows * passing_share((*below.settled, *conditions), below)))
+    return rows * passing_share(conditions, below)
+
+
+# --- groups and joins -------------------------------------------------------------------------------------------------
+
+
+def _groups(keys: Sequence[Expression], source: plan.QueryNode, rows_per_group: float) -> float:
+    """The number of distinct combinations of the keys. `rows_per_group` is the guess without statistics."""
+    rows, groups = estimated_rows(source), 1.0
+    for key in keys:
+        for column in columns_in(key):
+            found = known(ColumnValue(column), (source,))
+            if found is None:
+                return rows / rows_per_group
+            groups = min(rows, groups * (found.statistics.values.distinct + bool(found.statistics.values.null_share)))
+    return groups
 
 
 def _joined(node: plan.Join) -> float:
     left, right = estimated_rows(node.left), estimated_rows(node.right)
+    conditions = () if node.condition is None else conjuncts(node.condition)
+    pairs = [*node.keys, *filter(None, map(equated, conditions))]
     if node.kind in plan.ONE_SIDED:
-        return left * _MATCHED
-    pairs = left * right
-    for left_key, right_key in node.keys:
-        pairs /= max(different_values(left_key, node), different_values(right_key, node))
-    for condition in () if node.condition is None else conjuncts(node.condition):
-        pairs *= matching_share(condition, node)
-    return max(pairs, 1) if node.kind is plan.JoinKind.INNER else max(pairs, left)
+        return left * _one_sided_share(node, pairs, right, is_plain=all(map(equated, conditions)))
+    others = (matching_share(each, node.left, node.right) for each in conditions if not equated(each))
+    rows = left * right * _share_of_equalities(pairs, node.left, node.right) * prod(others)
+    return max(rows, 1) if node.kind is plan.JoinKind.INNER else max(rows, left)
+
+
+def _one_sided_share(
+    node: plan.Join, pairs: Sequence[tuple[Expression, Expression]], right_rows: float, *, is_plain: bool
+) -> float:
+    """The share of left rows that a semi or anti join keeps. The left side has all values of the right."""
+    shares = [
+        min(1, min(right_rows, different_values(other, node.right)) / different_values(value, node.left))
+        for pair in pairs
+        for value, other in (pair, pair[::-1])
+        if known(value, (node.left,))
+    ]
+    if not shares:
+        return _MATCHED
+    matched = min(shares) * (1 if is_plain else _MATCHED)
+    return matched if node.kind is plan.JoinKind.SEMI else max(1 - matched, _UNMATCHED)
+
+
+def _share_of_equalities(pairs: Sequence[tuple[Expression, Expression]], *nodes: plan.QueryNode) -> float:
+    """Several equalities between the same two tables are not independent: see `least_share`."""
+    by_tables: defaultdict[frozenset[int], list[float]] = defaultdict(list)
+    floors: dict[frozenset[int], float] = {}
+    for pair in pairs:
+        scans = [found[0] for value in pair if (found := origin(value, nodes)) is not None]
+        tables = frozenset(map(id, scans))
+        by_tables[tables].append(1 / max(different_values(value, *nodes) for value in pair))
+        floors[tables] = least_share(pair, *nodes)
+    return prod(max(prod(shares), floors[key] if len(shares) > 1 else 0) for key, shares in by_tables.items())
+
+
+def least_share(pair: tuple[Expression, Expression], *nodes: plan.QueryNode) -> float:
+    """The least share of pairs that several equalities keep together, if they compare the same two tables as this one.
+
+    They are usually a foreign key of several columns, so each row of the larger table has a partner.
+    """
+    left, right = (origin(value, nodes) for value in pair)
+    return 1 / min(left[0].table_rows, right[0].table_rows) if left and right else 0.0
 
 
 def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
     """The share of row pairs that pass a join condition.
 
-    With `orders.customer_id = customers.id` and 10,000 distinct ids, one in 10,000 pairs passes.
+    With `orders.customer_id = customers.id` and 10,000 distinct ids, one in 10,000 pairs passes. The conditions that
+    follow from an OR have already removed rows from the inputs, and do not count twice.
     """
-    if isinstance(condition, Call) and _is_equality(condition):
-        return 1 / max(different_values(side, *nodes) for side in condition.arguments)
-    return _FILTERED
+    pair = equated(condition)
+    if pair is not None:
+        return 1 / max(different_values(side, *nodes) for side in pair)
+    share = passing_share((condition,), *nodes)
+    for node in nodes:
+        if (below := implied(condition, frozenset(node.columns))) is not None:
+            share /= max(passing_share((below,), node), share, 1e-9)
+    return share
 
 
 def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:
     """The number of distinct values of an expression in the tables below the nodes, before any filter."""
-    if not isinstance(expression, ColumnValue):
-        return _FEWEST_VALUES
-    column, waiting = expression.column, list(nodes)
+    match expression:
+        case Call(arguments=(operand,)) if known(operand, nodes):  # usually a cast
+            return different_values(operand, *nodes)
+        case ColumnValue(column):
+            return _different_in_column(column, list(nodes))
+    return _FEWEST_VALUES
+
+
+def _different_in_column(column: PlanColumn, waiting: list[plan.QueryNode]) -> float:
     while waiting:
         node = waiting.pop()
         match node:
             case plan.Scan():
                 if column in node.table_columns:
-                    return max(1, _values_in_table(node.table_columns.index(column), node))
+                    return values_in_table(node, node.table_columns.index(column))
             case plan.CatalogRows():
                 if column in node.columns:
                     return _CATALOG_ROWS / rows_with_value(column)
             case plan.Project():
                 if column in node.columns:
                     return different_values(node.values[node.columns.index(column)], node.input)
-            case plan.Aggregation(keys=(_,)) if column == node.columns[0]:
-                return estimated_rows(node)
+            case plan.Aggregation() if column in node.columns[: len(node.keys)]:
+                key = node.keys[node.columns.index(column)]
+                if len(node.keys) == 1 and not known(key, (node.input,)):
+                    return estimated_rows(node)
+                return different_values(key, node.input)
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply() | plan.Windowed():
+                waiting.append(node.input)
+            case plan.Shared():
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right)
     return _FEWEST_VALUES
 
 
-def _values_in_table(ordinal: int, scan: plan.Scan) -> float:
-    rows = scan.table_rows
+def values_in_table(scan: plan.Scan, ordinal: int) -> float:
+    """The number of distinct values in a column of the scan's table; at least 1."""
+    rows = max(1, table_rows(scan))
     unique = (path.columns[0].ordinal for path in access_paths(scan.table) if path.is_unique and len(path.columns) == 1)
-    return rows if ordinal in unique else min(rows, max(rows / _ROWS_PER_VALUE, _FEWEST_VALUES))
+    if ordinal in unique:
+        return rows
+    column = known_column(scan, ordinal)
+    if column is not None:
+        return max(1, column.statistics.values.distinct)
+    return min(rows, max(rows / _ROWS_PER_VALUE, _FEWEST_VALUES))

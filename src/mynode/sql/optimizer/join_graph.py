@@ -9,36 +9,51 @@ With 10,000 rows in each table and unique ids, each condition keeps 1/10,000 of 
 
     items, orders        10,000 * 10,000 / 10,000     10,000 rows
     items, customers     10,000 * 10,000         100,000,000 rows, because no condition connects them
+
+Equalities are transitive: with `a.x = b.x AND b.x = c.x`, the graph also has `a.x = c.x`, so that `a` and `c` can be
+joined first. The three form a *family*, and each join tests and counts only one of its members.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence, Set
+from dataclasses import replace
+from itertools import combinations, takewhile
 from math import prod
+from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.relation.paths import access_paths
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import FETCHED, RUN, cost_of, matching_cost
-from mynode.sql.optimizer.estimate import estimated_rows, matching_share
-from mynode.sql.optimizer.use_index import first_columns
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, is_volatile
+from mynode.sql.optimizer.comparisons import comparisons, equated
+from mynode.sql.optimizer.costs import PAIRED, RUN, cost_of, matching_cost, row_cost
+from mynode.sql.optimizer.estimate import estimated_rows, least_share, matching_share, rows_with_value, values_in_table
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, conjuncts, is_volatile
+
+_LARGEST_FAMILY: Final = 6
+"""No equalities are derived among more columns than this."""
 
 
 class JoinCondition(Frozen):
-    """A condition between inputs. `inputs`, `sides` and `keys` are sets of inputs.
+    """A condition between inputs. `inputs` and `sides` are sets of inputs.
 
     Attributes:
         inputs: the inputs whose columns it uses.
         share: the share of all pairs of rows that pass it.
+        family: the same number for equalities that follow from each other.
         sides: for an equality, the inputs of its left and right operand, if no input is in both; else (0, 0).
-        keys: the inputs whose rows an index finds by this condition.
+        columns: the operands of such an equality that are plain columns.
+        least_share: see `estimate.least_share`.
     """
 
     condition: Expression
     inputs: int
     share: float
-    sides: tuple[int, int]
-    keys: int
+    family: int
+    sides: tuple[int, int] = (0, 0)
+    columns: tuple[PlanColumn, ...] = ()
+    least_share: float = 0.0
 
     def connects(self, number: int, joined: int) -> bool:
         """Whether the condition compares input `number` with inputs already joined, and needs no others."""
@@ -51,36 +66,66 @@ class JoinGraph:
     Attributes:
         rows: about how many rows each input returns.
         costs: the cost of running each input, in µs.
-        conditions: all conditions between the inputs.
+        conditions: all conditions between the inputs, the derived ones last.
     """
 
-    __slots__ = ("_conditions_on", "conditions", "costs", "rows")
+    __slots__ = ("_conditions_on", "_inputs", "_lookups", "_neighbors", "_rows_of", "conditions", "costs", "rows")
 
     def __init__(self, inputs: Sequence[plan.QueryNode], conditions: Sequence[Expression]) -> None:
+        self._inputs = inputs
         self.rows = [max(1.0, estimated_rows(each)) for each in inputs]
         self.costs = [cost_of(each) for each in inputs]
         numbers = {column: number for number, each in enumerate(inputs) for column in each.columns}
-        keys = frozenset(column for each in inputs for column in _first_key_columns(each))
-        self.conditions = [_join_condition(condition, inputs, numbers, keys) for condition in conditions]
+        self.conditions = [_join_condition(*each, inputs, numbers) for each in _with_families(conditions, numbers)]
         self._conditions_on = [
             [each for each in self.conditions if each.inputs >> number & 1] for number in range(len(inputs))
         ]
+        self._neighbors = [0] * len(inputs)
+        for number, on_input in enumerate(self._conditions_on):
+            for each in on_input:
+                self._neighbors[number] |= each.inputs
+        self._lookups: dict[tuple[int, int], float | None] = {}
+        self._rows_of = {0: 1.0}
 
     def rows_with(self, rows: float, joined: int, number: int) -> float:
         """The estimated row count after input `number` is added to the inputs in `joined`, which return `rows` rows."""
-        together = joined | 1 << number
-        shares = (each.share for each in self._conditions_on[number] if not each.inputs & ~together)
-        return rows * self.rows[number] * prod(shares)
+        connecting = [each for each in self._conditions_on[number] if each.connects(number, joined)]
+        shares: dict[int, float] = {}
+        for each in connecting:
+            shares[each.family] = max(each.share, shares.get(each.family, 0))
+        share = prod(shares.values())
+        if len(shares) > 1:
+            for inputs, count in Counter(each.inputs for each in connecting if each.least_share).items():
+                if count > 1:
+                    key = {each.family: each.least_share for each in connecting if each.inputs == inputs}
+                    others = (other for family, other in shares.items() if not key.get(family))
+                    share = max(share, max(key.values()) * prod(others))
+        return rows * self.rows[number] * share
 
     def is_connected(self, joined: int, number: int) -> bool:
         """Whether a condition connects the input with those already joined."""
         return any(each.connects(number, joined) for each in self._conditions_on[number])
 
+    def hangs_together(self, joined: int) -> bool:
+        """Whether conditions lead from each input of the set to each other one."""
+        reached, before = joined & -joined, 0
+        while reached != before:
+            before = reached
+            for number, neighbors in enumerate(self._neighbors):
+                if reached >> number & 1:
+                    reached |= neighbors & joined
+        return reached == joined
+
     def rows_of(self, joined: int) -> float:
         """About how many rows the join of a set of inputs returns."""
-        pairs = prod(rows for number, rows in enumerate(self.rows) if joined >> number & 1)
-        between = (each for each in self.conditions if each.inputs.bit_count() > 1 and not each.inputs & ~joined)
-        return pairs * prod(each.share for each in between)
+        added = []
+        while joined not in self._rows_of:
+            added.append(joined.bit_length() - 1)
+            joined ^= 1 << added[-1]
+        for number in reversed(added):
+            self._rows_of[joined | 1 << number] = self.rows_with(self._rows_of[joined], joined, number)
+            joined |= 1 << number
+        return self._rows_of[joined]
 
     def joining_cost(self, left: int, right: int, left_rows: float, right_rows: float, rows: float) -> float:
         """The cost of joining two sets of inputs into `rows` rows, without the cost of the inputs themselves."""
@@ -89,44 +134,82 @@ class JoinGraph:
             for first, second in (each.sides for each in self.conditions)
             if first
         )
-        return matching_cost(left_rows, right_rows, hashed=hashed) + rows * FETCHED / 10
+        return matching_cost(left_rows, right_rows, hashed=hashed) + rows * PAIRED
 
     def lookups_cost(self, left: int, number: int, left_rows: float, rows: float) -> float | None:
         """The cost of looking up the partners of each row of `left` in the input `number`; None if no index fits."""
-        keyed = (each for each in self._conditions_on[number] if each.keys >> number & 1)
-        return left_rows * RUN + rows * FETCHED if any(each.connects(number, left) for each in keyed) else None
+        key = number, left & self._neighbors[number]
+        if key not in self._lookups:
+            connecting = (each for each in self._conditions_on[number] if each.connects(number, left))
+            given = {column for each in connecting for column in each.columns}
+            self._lookups[key] = min(_lookup_costs(self._inputs[number], given), default=None)
+        each_row = self._lookups[key]
+        return None if each_row is None else left_rows * each_row + rows * PAIRED
 
 
-def _first_key_columns(node: plan.QueryNode) -> set[PlanColumn]:
-    """The first column of the primary key and of each index of a table, or all columns of a system table."""
+def _lookup_costs(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[float]:
+    """The cost of one look-up by the values of these columns, for each access path that can use them."""
     scan = node.input if isinstance(node, plan.Filter) else node
     if isinstance(scan, plan.CatalogRows):
-        return set(scan.columns)
+        yield from (RUN + rows_with_value(column) * PAIRED for column in scan.columns if column in given)
     if not isinstance(scan, plan.Scan):
-        return set()
-    return first_columns(scan)
+        return
+    tests = comparisons((*scan.settled, *(conjuncts(node.condition) if isinstance(node, plan.Filter) else ())))
+    fixed = {test.operand.column for test in tests if test.operator == "=" and isinstance(test.operand, ColumnValue)}
+    ordinals = {ordinal for ordinal, column in enumerate(scan.table_columns) if column in given or column in fixed}
+    for path in access_paths(scan.table):
+        used = list(takewhile(ordinals.__contains__, (column.ordinal for column in path.columns)))
+        if any(scan.table_columns[ordinal] in given for ordinal in used):
+            found = scan.table_rows / prod(values_in_table(scan, ordinal) for ordinal in used)
+            is_single = path.is_unique and len(used) == len(path.columns)
+            yield RUN + row_cost(path) * (1 if is_single else max(1, found))
+
+
+def equal_columns(condition: Expression) -> tuple[PlanColumn, PlanColumn] | None:
+    """The columns of an equality between two columns of the same type."""
+    match equated(condition):
+        case (ColumnValue(left), ColumnValue(right)) if left.type.base == right.type.base and left != right:
+            return left, right
+    return None
+
+
+def _with_families(
+    conditions: Sequence[Expression], numbers: dict[PlanColumn, int]
+) -> Iterator[tuple[Expression, int]]:
+    """The conditions, then the equalities that follow from them, each with the number of its family."""
+    families: dict[PlanColumn, list[PlanColumn]] = {}
+    for left, right in filter(None, map(equal_columns, conditions)):
+        merged = list(dict.fromkeys((*families.get(left, [left]), *families.get(right, [right]))))
+        families.update(dict.fromkeys(merged, merged))
+    first: dict[PlanColumn, tuple[Call, int]] = {}
+    written = set()
+    for number, condition in enumerate(conditions):
+        pair = equal_columns(condition)
+        if pair is None or not isinstance(condition, Call):
+            yield condition, number
+        else:
+            written.add(frozenset(pair))
+            yield condition, first.setdefault(families[pair[0]][0], (condition, number))[1]
+    for head, (model, family) in first.items():
+        for left, right in combinations(families[head], 2) if len(families[head]) <= _LARGEST_FAMILY else ():
+            if frozenset((left, right)) not in written and numbers[left] != numbers[right]:
+                yield replace(model, arguments=(ColumnValue(left), ColumnValue(right))), family
 
 
 def _join_condition(
-    condition: Expression,
-    inputs: Sequence[plan.QueryNode],
-    numbers: dict[PlanColumn, int],
-    keys: frozenset[PlanColumn],
+    condition: Expression, family: int, inputs: Sequence[plan.QueryNode], numbers: dict[PlanColumn, int]
 ) -> JoinCondition:
     used = _inputs_of(condition, numbers)
-    sides, keyed = (0, 0), 0
-    match condition:
-        case Call(function, (left, right)) if (
-            function.is_operator and function.name == "=" and not is_volatile(condition)
-        ):
-            of_left, of_right = _inputs_of(left, numbers), _inputs_of(right, numbers)
-            if of_left and of_right and not of_left & of_right:
-                sides = of_left, of_right
-                for operand, of_operand in ((left, of_left), (right, of_right)):
-                    if isinstance(operand, ColumnValue) and operand.column in keys:
-                        keyed |= of_operand
-    share = matching_share(condition, *(each for number, each in enumerate(inputs) if used >> number & 1))
-    return JoinCondition(condition, used, share, sides, keyed)
+    nodes = [each for number, each in enumerate(inputs) if used >> number & 1]
+    found = JoinCondition(condition, used, matching_share(condition, *nodes), family)
+    pair = equated(condition)
+    if pair is None or is_volatile(condition):
+        return found
+    of_left, of_right = (_inputs_of(operand, numbers) for operand in pair)
+    if not of_left or not of_right or of_left & of_right:
+        return found
+    columns = tuple(operand.column for operand in pair if isinstance(operand, ColumnValue))
+    return replace(found, sides=(of_left, of_right), columns=columns, least_share=least_share(pair, *nodes))
 
 
 def _inputs_of(expression: Expression, numbers: dict[PlanColumn, int]) -> int:

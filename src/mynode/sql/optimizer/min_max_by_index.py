@@ -88,7 +88,8 @@ def _ordered(
             access = scan.access
             if not isinstance(access, plan.KeyRange) and (fixed or is_nullable(value)):
                 access = plan.KeyRange(fixed, None, None)
-            return replace(scan, path=path, access=access, reverse=path.columns[len(fixed)].descending != descending)
+            reverse = path.columns[len(fixed)].descending != descending
+            return replace(scan, path=path, access=access, reverse=reverse, is_ordered=True)
     return None
 
 

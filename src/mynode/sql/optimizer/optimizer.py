@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
@@ -28,14 +29,15 @@ from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
+from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.subqueries_first import subqueries_first
-from mynode.sql.optimizer.table_sizes import CountRows, note_table_rows
 from mynode.sql.optimizer.top_n import top_n
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
+from mynode.sql.plan.knowledge import Knowledge
 
 RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
@@ -60,6 +62,7 @@ RULES: Final[tuple[Rule, ...]] = (
     top_n,
     min_max_by_index,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
+    skip_index,  # after sort_by_index, which may need the index for its order
     keep_results,  # last: the other rules do not look into kept results
 )
 
@@ -68,16 +71,19 @@ ALL_RULES: Final = (*RULES, prune_columns)
 """`prune_columns` looks at whole plans, not at single nodes. Leaving out a rule never changes a result."""
 
 
-def optimize(node: plan.Plan, count_rows: CountRows | None = None, without: Rule | None = None) -> plan.Plan:
+def with_computed_paths(node: plan.Plan) -> plan.Plan:
+    """The plan as `optimize` needs it. This step binds the expressions of indexes, so it belongs to planning."""
+    return rewrite_plan(node, note_computed_paths)
+
+
+def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None) -> plan.Plan:
     """The plan after all rules: each visits every node once, from the bottom up; `prune_columns` takes the whole plan.
 
     Args:
-        count_rows: estimates the rows of a table; if None, every table counts as `plan.UNKNOWN_ROWS`.
+        knowledge: the row counts and statistics of the plan's tables.
         without: a rule to leave out, for tests.
     """
-    if count_rows is not None:
-        node = rewrite_plan(node, note_table_rows(count_rows))
-    node = rewrite_plan(node, note_computed_paths)
+    node = rewrite_plan(node, note_knowledge(knowledge))
     for rule in RULES:
         if rule is not without:
             node = rewrite_plan(node, rule)

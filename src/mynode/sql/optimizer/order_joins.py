@@ -29,24 +29,31 @@ Where costs are equal, the order of FROM stays.
 
 from __future__ import annotations
 
-from math import inf
+from collections.abc import Iterable, Iterator
 from typing import Final, TypeAlias
 
+from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
-from mynode.sql.optimizer.join_graph import JoinCondition, JoinGraph
+from mynode.sql.optimizer.join_graph import JoinCondition, JoinGraph, equal_columns
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.plan.expressions import Expression, conjunction, conjuncts
+from mynode.sql.plan.expressions import Expression, PlanColumn, conjunction, conjuncts
 
 MOST_EXACT: Final = 7
 """The largest number of inputs for which all orders are compared. Seven inputs have 3 ** 7 / 2 splits, which takes a
 few ms.
 """
 
+_MOST_CONNECTED: Final = 10
+_COSTLY: Final = 5_000
+"""For up to `_MOST_CONNECTED` inputs that cost this many µs to read, all orders without cross products count."""
+
 _BETTER: Final = 1 - 1e-9
 """One order beats another only if it costs less than this share of it, because equal costs can differ by rounding."""
 
 _Tree: TypeAlias = "int | tuple[_Tree, _Tree]"
 """The number of an input, or the join of two trees."""
+_Equal: TypeAlias = dict[PlanColumn, frozenset[PlanColumn]]
+"""For a column, all columns that the joins so far have made equal to it."""
 
 
 def order_joins(node: plan.QueryNode) -> plan.QueryNode:
@@ -67,8 +74,14 @@ def _ordered(node: plan.QueryNode) -> plan.QueryNode:
     if len(inputs) < 3:
         return node
     graph = JoinGraph(inputs, conditions)
-    tree = _cheapest(graph) if len(inputs) <= MOST_EXACT else _greedy(graph)
-    return _built(tree, inputs, list(graph.conditions), graph)[0]
+    sets = range(1, 1 << min(len(inputs), _MOST_CONNECTED))
+    if len(inputs) <= MOST_EXACT:
+        tree = _cheapest(graph, sets)
+    elif len(inputs) <= _MOST_CONNECTED and sum(graph.costs) > _COSTLY and graph.hangs_together(sets[-1]):
+        tree = _cheapest(graph, filter(graph.hangs_together, sets))
+    else:
+        tree = _greedy(graph)
+    return _built(tree, inputs, list(graph.conditions), graph, {})[0]
 
 
 def _collect(node: plan.QueryNode, inputs: list[plan.QueryNode], conditions: list[Expression]) -> None:
@@ -82,21 +95,21 @@ def _collect(node: plan.QueryNode, inputs: list[plan.QueryNode], conditions: lis
         conditions.extend(conjuncts(node.condition))
 
 
-def _cheapest(graph: JoinGraph) -> _Tree:
-    """The cheapest tree. Sets of inputs are bit masks (see `join_graph`), so counting up visits subsets first."""
-    count = len(graph.rows)
+def _cheapest(graph: JoinGraph, sets: Iterable[int]) -> _Tree:
+    """The cheapest tree that joins only these sets of inputs. They are bit masks that ascend, so subsets come first."""
     best: dict[int, tuple[float, _Tree]] = {1 << number: (cost, number) for number, cost in enumerate(graph.costs)}
-    rows = {joined: graph.rows_of(joined) for joined in range(1, 1 << count)}
-    for joined in range(1, 1 << count):
-        if joined in best:
-            continue
-        cheapest: tuple[float, _Tree] = inf, 0
+    rows = {joined: max(1, graph.rows_of(joined)) for joined in sets}
+    for joined in rows:
+        pause_if_due()
+        cheapest: tuple[float, _Tree] | None = None
         for left in _left_sides(joined):
-            cost, tree = _joined(graph, best, rows, left, joined ^ left)
-            if cost < cheapest[0] * _BETTER:
-                cheapest = cost, tree
-        best[joined] = cheapest
-    return best[(1 << count) - 1][1]
+            if left in best and joined ^ left in best:
+                cost, tree = _joined(graph, best, rows, left, joined ^ left)
+                if cheapest is None or cost < cheapest[0] * _BETTER:
+                    cheapest = cost, tree
+        if cheapest is not None:
+            best[joined] = cheapest
+    return best[max(rows)][1]
 
 
 def _left_sides(joined: int) -> list[int]:
@@ -141,7 +154,7 @@ def _greedy(graph: JoinGraph) -> _Tree:
 
 
 def _built(
-    tree: _Tree, inputs: list[plan.QueryNode], waiting: list[JoinCondition], graph: JoinGraph
+    tree: _Tree, inputs: list[plan.QueryNode], waiting: list[JoinCondition], graph: JoinGraph, equal: _Equal
 ) -> tuple[plan.QueryNode, int]:
     """The joins of a tree, and the set of inputs that they join.
 
@@ -149,9 +162,21 @@ def _built(
     """
     if isinstance(tree, int):
         return inputs[tree], 1 << tree
-    left, left_inputs = _built(tree[0], inputs, waiting, graph)
-    right, right_inputs = _built(tree[1], inputs, waiting, graph)
+    left, left_inputs = _built(tree[0], inputs, waiting, graph, equal)
+    right, right_inputs = _built(tree[1], inputs, waiting, graph, equal)
     joined = left_inputs | right_inputs
-    ready = conjunction(tuple(each.condition for each in waiting if not each.inputs & ~joined))
+    ready = conjunction(tuple(_needed((each.condition for each in waiting if not each.inputs & ~joined), equal)))
     waiting[:] = [each for each in waiting if each.inputs & ~joined]
     return plan.Join(plan.JoinKind.INNER, left, right, ready, rows=max(1, graph.rows_of(joined))), joined
+
+
+def _needed(conditions: Iterable[Expression], equal: _Equal) -> Iterator[Expression]:
+    """The conditions, without the equalities that follow from earlier ones."""
+    for condition in conditions:
+        pair = equal_columns(condition)
+        if pair is not None:
+            left, right = (equal.get(column, frozenset((column,))) for column in pair)
+            if left == right:
+                continue
+            equal.update(dict.fromkeys(left | right, left | right))
+        yield condition

@@ -15,6 +15,8 @@ An outer join limits which conditions may move. For `t LEFT JOIN u`:
     in the ON        stays: all rows of `t` count   moves down to `u`
     in the WHERE     moves down to `t`              stays: it must see the NULLs of rows without a partner
 
+An OR over both sides stays, but what follows from it for one side moves down (see `implied_conditions`).
+
 Two more limits:
 
 - Only leakproof conditions pass a `Barrier`: comparisons of stored columns, which cannot fail or have an effect.
@@ -23,27 +25,18 @@ Two more limits:
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.binding.row_values import COMPARISONS
+from mynode.sql.optimizer.implied_conditions import compared, factored, implied
 from mynode.sql.plan.expressions import (
-    And,
-    Call,
     ColumnValue,
     Constant,
     Expression,
-    InList,
-    IsDistinct,
-    IsNull,
-    IsTruth,
-    Not,
-    Or,
     OuterValue,
     ParameterValue,
     PlanColumn,
-    children,
     columns_in,
     columns_of,
     conjunction,
@@ -108,20 +101,8 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
     return _filter_above(node, conditions)
 
 
-def _compared(condition: Expression) -> Iterator[Expression]:
-    """The operands of the plain comparisons and NULL tests that the condition consists of."""
-    is_comparison = (
-        isinstance(condition, Call) and condition.function.is_operator and condition.function.name in COMPARISONS
-    )
-    if is_comparison or isinstance(condition, And | Or | Not | IsNull | IsTruth | IsDistinct | InList):
-        for part in children(condition):
-            yield from _compared(part)
-    else:
-        yield condition
-
-
 def _tells_equals_apart(condition: Expression) -> bool:
-    computed = (part for part in _compared(condition) if not isinstance(part, ColumnValue))
+    computed = (part for part in compared(condition) if not isinstance(part, ColumnValue))
     return any(has_equal_forms(column.type) for column in columns_of(computed))
 
 
@@ -130,7 +111,7 @@ def _is_leakproof(condition: Expression, stored: Set[PlanColumn]) -> bool:
         part.column in stored
         if isinstance(part, ColumnValue)
         else isinstance(part, Constant | ParameterValue | OuterValue)
-        for part in _compared(condition)
+        for part in compared(condition)
     )
 
 
@@ -190,15 +171,20 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
     to_left: list[Expression] = []
     to_right: list[Expression] = []
     staying: list[Expression] = []
-    for part in on:
+    moves_left = is_inner or node.kind is plan.JoinKind.SEMI
+    for part in (part for condition in on for part in factored(condition)):
         used = columns_in(part)
         movable = not is_volatile(part)
-        if movable and (is_inner or node.kind is plan.JoinKind.SEMI) and used <= left_columns:
+        if movable and moves_left and used <= left_columns:
             to_left.append(part)
         elif movable and node.kind is not plan.JoinKind.FULL and used <= right_columns:
             to_right.append(part)
         else:
             staying.append(part)
+            if movable and moves_left and (of_left := implied(part, left_columns)) is not None:
+                to_left += conjuncts(of_left)
+            if movable and node.kind is not plan.JoinKind.FULL and (of_right := implied(part, right_columns)):
+                to_right += conjuncts(of_right)
     above: list[Expression] = []
     for part in where:
         is_left = node.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED) and columns_in(part) <= left_columns

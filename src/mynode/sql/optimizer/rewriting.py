@@ -48,6 +48,7 @@ def change_top(node: plan.Plan, change: Rule) -> plan.Plan:
             | plan.SetConstraints()
             | plan.ChangeAccess()
             | plan.LockTables()
+            | plan.Analyze()
             | plan.Nothing()
         ):
             return node

@@ -9,21 +9,32 @@
 
 All these rows have the same `a`, so the order of the key (a, b) is the order of `b`.
 
-If the table is already read by an access path, only this path is considered. Otherwise the rule tries the primary key,
-or an index if that saves sorting the whole table or if only the first rows are wanted.
+Index entries with equal values are in the order of the primary key, so an index on (b) also has the order (b, id).
+
+If the path by which the table is read has the wrong order, another path may have the right one. That pays if only the
+first rows are wanted, and the conditions let enough rows pass. With statistics, costs decide. Without them, the rule
+takes another path only if it does not read more rows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import takewhile
+from typing import Final
 
-from mynode.relation.paths import AccessPath
+from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
+from mynode.sql.optimizer.costs import RUN, cost_of, wanted_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
+from mynode.sql.optimizer.use_index import Use, uses, without_index
 from mynode.sql.plan.expressions import Expression, conjuncts, is_nullable
 from mynode.values.compare import has_labels
+
+_UNEVEN: Final = 2
+"""The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
 
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -31,48 +42,67 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
         return node
     if any(has_labels(key.value.type) for key in node.keys):
         return node
-    match node.input:
-        case plan.Scan() as scan:
-            return _ordered_scan(scan, node.keys, (), any_index=True) or node
-        case plan.Filter(input=plan.Scan() as scan, condition=condition) as below:
-            ordered = _ordered_scan(scan, node.keys, conjuncts(condition), any_index=node.first is not None)
-            return node if ordered is None else replace(below, input=ordered)
-    return node
+    below = node.input
+    scan = below.input if isinstance(below, plan.Filter) else below
+    if not isinstance(scan, plan.Scan):
+        return node
+    path = scan.path or primary_path(scan.table)
+    ordered = path and _ordered_by(scan, path, node.keys)
+    if scan.search is not None:  # It returns the rows in the order of the table.
+        ordered = ordered if ordered is not None and ordered.path is None else None
+    elif ordered is None and isinstance(below, plan.Filter) and below.kept:
+        ordered = next(_whole_paths(scan, conjuncts(below.condition), node.keys), None) if node.first else None
+    elif ordered is None:
+        return node if finds_single_rows(scan) else _by_other_path(node, scan) or node
+    if ordered is None:
+        return node
+    return replace(below, input=ordered) if isinstance(below, plan.Filter) else ordered
 
 
-def _ordered_scan(
-    scan: plan.Scan, keys: Sequence[plan.SortKey], conditions: Sequence[Expression], *, any_index: bool
-) -> plan.Scan | None:
-    """The scan in the order of the keys; None if no access path has this order.
+def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
+    """The sort's input, read by another path that has the order; None if there is none, or sorting is better."""
+    whole = without_index(node.input)
+    table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
+    if not isinstance(table, plan.Scan):
+        return None
+    parts = (use.scan for use in uses(table, conditions))
+    ways = [ordered for part in parts if part.path and (ordered := _ordered_by(part, part.path, node.keys))]
+    ways += _whole_paths(table, conditions, node.keys)
+    if not ways or not conditions:
+        return ways[0] if ways else None
+    if has_statistics(scan):
+        rows = estimated_rows(node.input)
+        part = 1 if node.first is None else min(1, _UNEVEN * wanted_rows(*node.first) / max(rows, 1))
+        best = min(ways, key=cost_of)
+        is_better = RUN + (cost_of(best) - RUN) * part <= cost_of(node)
+    else:
+        best = min(ways, key=estimated_rows)
+        is_better = node.first is not None if scan.path is None else estimated_rows(best) <= estimated_rows(scan)
+    return Use(best).filtered(conditions) if is_better else None
 
-    Args:
-        conditions: the conditions that the rows must pass.
-        any_index: whether to read the whole table by an index if the primary key does not help.
-    """
-    if scan.path is not None:
-        return _ordered_by(scan, scan.path, keys_of(scan, scan.path), keys)
-    for usable in usable_paths(scan, conditions):
-        path = usable.path
-        if path.is_primary or (any_index and scan.search is None):
-            ordered = _ordered_by(scan, path, usable.keys, keys)
-            if ordered is not None:
-                is_table_order = path.is_primary and not ordered.reverse
-                return scan if is_table_order else None if scan.search else replace(ordered, path=path)
-    return None
+
+def _whole_paths(
+    scan: plan.Scan, conditions: Sequence[Expression], keys: Sequence[plan.SortKey]
+) -> Iterator[plan.Scan]:
+    """For a scan of the whole table: the scans of whole paths that have the order of the keys."""
+    for usable in usable_paths(scan, conditions) if scan.path is None else ():
+        if (ordered := _ordered_by(scan, usable.path, keys)) is not None:
+            yield ordered
 
 
-def _ordered_by(
-    scan: plan.Scan, path: AccessPath, values: Sequence[Expression], keys: Sequence[plan.SortKey]
-) -> plan.Scan | None:
-    """The scan by the path, forwards or backwards; None if neither is the order of the keys.
-
-    Args:
-        values: the value of each column of the path.
-    """
-    fixed, not_null = _fixed_and_not_null(scan, path)
+def _ordered_by(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey]) -> plan.Scan | None:
+    """The scan by the path, forwards or backwards; None if neither is the order of the keys."""
+    fixed, not_null = _fixed_and_not_null(scan)
+    values = keys_of(scan, path)
     order = list(zip(values[fixed:], path.columns[fixed:], strict=True))
     wanted = [key for key in keys if key.value not in values[:fixed]]
-    if path.is_unique and not any(is_nullable(value) for value, _ in order):
+    finds_nulls = isinstance(scan.access, plan.KeyPoints) and bool(scan.access.null_ordinals)
+    is_total = path.is_unique and not finds_nulls and not any(is_nullable(value) for value, _ in order)
+    if not is_total and (primary := primary_path(scan.table)) is not None:
+        last = zip(keys_of(scan, primary), primary.columns, strict=True)
+        order += [(value, column) for value, column in last if value not in values]
+        is_total = True
+    if is_total:
         wanted = _without_redundant(wanted, [value for value, _ in order])
     if len(wanted) > len(order):
         return None
@@ -83,15 +113,19 @@ def _ordered_by(
             for number, (key, (value, key_column)) in enumerate(zip(wanted, order, strict=False))
         ]
         if all(fits):
-            return replace(scan, reverse=reverse)
+            is_table_order = scan.path is None and path.is_primary and not reverse
+            return replace(scan, path=None if is_table_order else path, reverse=reverse, is_ordered=True)
     return None
 
 
-def _fixed_and_not_null(scan: plan.Scan, path: AccessPath) -> tuple[int, int]:
+def _fixed_and_not_null(scan: plan.Scan) -> tuple[int, int]:
     """The number of leading path columns that are constant, and of columns after them that are never NULL."""
     match scan.access:
         case plan.KeyRange(prefix):
             return len(prefix), 1
+        case plan.KeyRanges(ranges):
+            columns = zip(*(each.prefix for each in ranges), strict=False)
+            return sum(1 for _ in takewhile(lambda values: len(set(values)) == 1, columns)), 1
         case plan.KeyPoints(keys) if len(keys) == 1:
             return len(keys[0]), 0
         case plan.KeyPoints(keys, null_ordinals):

@@ -13,10 +13,11 @@ An access path is the primary key or an index. With the path (a, b), conditions 
     a = 1 AND b = 2 OR a = 3 AND b = 4  the points (1, 2) and (3, 4)
     a IS NULL                           the point (NULL)
     a = 1 AND b > 5                     the range from (1, 5), exclusive, to the end of (1)
+    (a, b) > (1, 5), written as an OR   the ranges from (1, 5) to the end of (1), and after (1)
     b = 2                               nothing: rows with the same b are spread over the whole path
 
-If several paths fit, the rule takes the one with the fewest rows (see `estimate`), and the primary key if it is as
-good, because an index needs a second look-up for each row.
+If several paths fit, the rule takes the cheapest (see `costs`). Without statistics, it takes the one with the fewest
+rows, and the primary key if it is as good, because an index needs a second look-up for each row.
 
 An index on an expression serves conditions on this expression in the same way. A partial index can be read as a whole.
 """
@@ -25,77 +26,58 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import product
+from itertools import product, takewhile
 from math import prod
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.pausing import with_pauses
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NULL, Comparison, comparisons
+from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths
 from mynode.sql.plan.expressions import (
-    Call,
+    And,
     ColumnValue,
-    Constant,
     Expression,
-    InList,
-    IsNull,
     Or,
     PlanColumn,
     conjunction,
     conjuncts,
-    is_fixed,
     is_nullable,
 )
 
 MAX_POINTS: Final = 10_000
 """Conditions that would make more points than this stay in the filter."""
 
-_MIRRORED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
-"""Operators that mean the same with swapped operands: `5 < a` is `a > 5`."""
-_EQUALITIES: Final = ("=", "IN")
-_IS_NULL: Final = "IS NULL"
+_MOST_RANGES: Final = 16
 
 
-class _Condition(Frozen):
-    """A comparison of a column, or another expression, with values that do not depend on the row.
-
-    Attributes:
-        operator: `=`, `<`, `<=`, `>` or `>=` with one value; `IN` with several; or `IS NULL` with the value NULL.
-        source: the expression that it was read from.
-    """
-
-    operand: Expression
-    operator: str
-    values: tuple[Expression, ...]
-    source: Expression
-
-
-class _Use(Frozen):
+class Use(Frozen):
     """A way to read the table, and whether it uses a partial index."""
 
     scan: plan.Scan
-    is_partial: bool
+    is_partial: bool = False
+
+    def filtered(self, conditions: Sequence[Expression]) -> plan.QueryNode:
+        """The rows that pass the conditions."""
+        settled = set(map(id, self.scan.settled))
+        rest = conjunction(tuple(part for part in conditions if id(part) not in settled))
+        return self.scan if rest is None else plan.Filter(self.scan, rest)
 
 
 def use_index(node: plan.QueryNode) -> plan.QueryNode:
     match node:
         case plan.Filter(input=plan.Scan(path=None) as scan, condition=condition):
             parts = conjuncts(condition)
-            uses = [use for path in usable_paths(scan, parts) for use in _uses(scan, path, parts)]
-            if not uses:
-                return node
-            best = min(uses, key=lambda use: (estimated_rows(use.scan), not use.is_partial))  # the first wins a tie
-            settled = set(map(id, best.scan.settled))
-            rest = conjunction(tuple(part for part in parts if id(part) not in settled))
-            return best.scan if rest is None else plan.Filter(best.scan, rest)
+            found = uses(scan, parts)
+            return _best(found).filtered(parts) if found else node
         case plan.Filter(input=plan.CatalogRows(key=None) as rows, condition=condition):
             equal = [
                 (test.operand.column, test)
-                for part in conjuncts(condition)
-                for test in _conditions(part)
+                for test in comparisons(conjuncts(condition))
                 if test.operator == "=" and isinstance(test.operand, ColumnValue)
             ]
             if equal:
@@ -108,6 +90,36 @@ def use_index(node: plan.QueryNode) -> plan.QueryNode:
     return node
 
 
+def uses(scan: plan.Scan, conditions: Sequence[Expression]) -> list[Use]:
+    """All ways to read only a part of the table for these conditions."""
+    return [use for path in usable_paths(scan, conditions) for use in _uses(scan, path, conditions)]
+
+
+def _best(found: Sequence[Use]) -> Use:
+    """The first one wins a tie. An obvious choice needs no estimate, and so holds for all data and parameters."""
+    for use in found:
+        if (
+            finds_single_rows(use.scan)
+            and isinstance(use.scan.access, plan.KeyPoints)
+            and len(use.scan.access.keys) == 1
+        ):
+            return use
+    if len(found) == 1:
+        return found[0]
+    measure = cost_of if has_statistics(found[0].scan) else estimated_rows
+    return min(found, key=lambda use: (measure(use.scan), not use.is_partial))
+
+
+def without_index(node: plan.QueryNode) -> plan.QueryNode:
+    """Undo this rule for a scan, or for a filter right above one."""
+    scan = node.input if isinstance(node, plan.Filter) and not node.kept else node
+    if not isinstance(scan, plan.Scan) or (scan.path is None and scan.search is None):
+        return node
+    table = replace(scan, path=None, access=plan.FullScan(), settled=(), search=None)
+    condition = conjunction((*scan.settled, *(conjuncts(node.condition) if isinstance(node, plan.Filter) else ())))
+    return table if condition is None else plan.Filter(table, condition)
+
+
 def first_columns(scan: plan.Scan) -> set[PlanColumn]:
     """The first column of each access path of the table."""
     return {scan.table_columns[path.columns[0].ordinal] for path in access_paths(scan.table)}
@@ -115,48 +127,35 @@ def first_columns(scan: plan.Scan) -> set[PlanColumn]:
 
 def compared_columns(condition: Expression) -> set[PlanColumn]:
     """The columns that a condition compares with values that do not depend on the row."""
-    return {test.operand.column for test in _conditions(condition) if isinstance(test.operand, ColumnValue)}
+    return {test.operand.column for test in comparisons((condition,)) if isinstance(test.operand, ColumnValue)}
 
 
-def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[_Use]:
+def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[Use]:
     keys = usable.keys
-    conditions = [test for part in parts for test in _conditions(part)]
-    accesses: list[tuple[plan.Access | None, list[Expression]]] = [
-        _points(keys, conditions),
-        _range(keys, conditions),
-        _points_of_or(keys, parts),
-    ]
+    conditions = list(comparisons(parts))
+    accesses: list[tuple[plan.Access | None, list[Expression]]] = [_points(keys, conditions), _range(keys, conditions)]
+    ranges = _ranges_of_or(keys, parts, conditions)
+    if ranges is not None:  # They lie within the range, and the points of the OR contain them.
+        accesses[1] = ranges, []
+    else:
+        accesses.append(_points_of_or(keys, parts))
     if usable.is_partial:
         accesses.append((plan.FullScan(), []))
     for access, settled in accesses:
         if access is not None:
             all_settled = (*usable.settled, *settled)
-            yield _Use(replace(scan, path=usable.path, access=access, settled=all_settled), usable.is_partial)
+            yield Use(replace(scan, path=usable.path, access=access, settled=all_settled), usable.is_partial)
 
 
-def _conditions(expression: Expression) -> Iterator[_Condition]:
-    pause_if_due()
-    match expression:
-        case Call(function, (left, right)) if function.is_operator and function.name in _MIRRORED:
-            if is_fixed(right):
-                yield _Condition(left, function.name, (right,), expression)
-            elif is_fixed(left):
-                yield _Condition(right, _MIRRORED[function.name], (left,), expression)
-        case InList(operand, items) if all(map(is_fixed, items)):
-            yield _Condition(operand, "IN", items, expression)
-        case IsNull(operand):
-            yield _Condition(operand, _IS_NULL, (Constant(None, operand.type),), expression)
-
-
-def _first(conditions: Sequence[_Condition], key: Expression, operators: Sequence[str]) -> _Condition | None:
+def _first(conditions: Sequence[Comparison], key: Expression, operators: Sequence[str]) -> Comparison | None:
     return next((test for test in with_pauses(conditions) if test.operator in operators and test.operand == key), None)
 
 
-def _equalities(keys: Sequence[Expression], conditions: Sequence[_Condition]) -> list[_Condition]:
+def _equalities(keys: Sequence[Expression], conditions: Sequence[Comparison]) -> list[Comparison]:
     """An `=`, IN or IS NULL condition for each leading column of the path, up to the first column that has none."""
-    chosen: list[_Condition] = []
+    chosen: list[Comparison] = []
     for key in keys:
-        operators = ("=", _IS_NULL, "IN") if is_nullable(key) else _EQUALITIES
+        operators = ("=", IS_NULL, "IN") if is_nullable(key) else EQUALITIES
         equality = next(filter(None, (_first(conditions, key, (operator,)) for operator in operators)), None)
         if equality is None or prod(len(each.values) for each in (*chosen, equality)) > MAX_POINTS:
             break
@@ -165,21 +164,21 @@ def _equalities(keys: Sequence[Expression], conditions: Sequence[_Condition]) ->
 
 
 def _points(
-    keys: Sequence[Expression], conditions: Sequence[_Condition]
+    keys: Sequence[Expression], conditions: Sequence[Comparison]
 ) -> tuple[plan.KeyPoints | None, list[Expression]]:
     """All combinations of values of the path's first columns, and the conditions that give them."""
     chosen = _equalities(keys, conditions)
     if not chosen:
         return None, []
-    nulls = tuple(number for number, test in enumerate(chosen) if test.operator == _IS_NULL)
+    nulls = tuple(number for number, test in enumerate(chosen) if test.operator == IS_NULL)
     return plan.KeyPoints(tuple(product(*(test.values for test in chosen))), nulls), [test.source for test in chosen]
 
 
 def _range(
-    keys: Sequence[Expression], conditions: Sequence[_Condition]
+    keys: Sequence[Expression], conditions: Sequence[Comparison]
 ) -> tuple[plan.KeyRange | None, list[Expression]]:
     """The range for `=` on zero or more leading columns of the path, and `<`, `<=`, `>` or `>=` on the next column."""
-    prefix: list[_Condition] = []
+    prefix: list[Comparison] = []
     for key in keys:
         equal = _first(conditions, key, ("=",))
         if equal is None:
@@ -194,7 +193,7 @@ def _range(
     return plan.KeyRange(tuple(test.values[0] for test in prefix), _bound(low), _bound(high)), used
 
 
-def _bound(condition: _Condition | None) -> plan.Bound | None:
+def _bound(condition: Comparison | None) -> plan.Bound | None:
     if condition is None:
         return None
     return plan.Bound(condition.values[0], inclusive=condition.operator.endswith("="))
@@ -213,7 +212,7 @@ def _points_of_or(
         by_operand = [
             _equalities(
                 keys,
-                [test for each in conjuncts(operand) for test in _conditions(each) if test.operator != _IS_NULL],
+                [test for test in comparisons(conjuncts(operand)) if test.operator != IS_NULL],
             )
             for operand in part.operands
         ]
@@ -225,3 +224,53 @@ def _points_of_or(
         if len(points) <= MAX_POINTS:
             return plan.KeyPoints(tuple(points)), []
     return None, []
+
+
+def _ranges_of_or(
+    keys: Sequence[Expression], parts: Sequence[Expression], outside: Sequence[Comparison]
+) -> plan.KeyRanges | None:
+    """A range for each alternative of an OR, if that uses more columns of the path than the conditions outside do.
+
+    The whole OR is still tested for each row. An OR of equalities is left to `_points_of_or`.
+    """
+    known = _depth(_range_or_prefix(keys, outside))
+    for part in parts:
+        alternatives = _alternatives(part) if isinstance(part, Or) else None
+        found = [_range_or_prefix(keys, [*comparisons(each), *outside]) for each in alternatives or ()]
+        ranges = tuple(dict.fromkeys(each for each in found if each is not None))
+        is_deeper = None not in found and any(_depth(each) > known for each in ranges)
+        if is_deeper and any(each.low != each.high for each in ranges):
+            return plan.KeyRanges(ranges)
+    return None
+
+
+def _alternatives(condition: Expression) -> list[tuple[Expression, ...]] | None:
+    """The condition as an OR of ANDs; None if that has too many operands."""
+    if not isinstance(condition, And | Or):
+        return [(condition,)]
+    found: list[tuple[Expression, ...]] = [] if isinstance(condition, Or) else [()]
+    for operand in condition.operands:
+        more = _alternatives(operand)
+        if more is None:
+            return None
+        found = found + more if isinstance(condition, Or) else [old + new for old in found for new in more]
+        if len(found) > _MOST_RANGES:
+            return None
+    return found
+
+
+def _range_or_prefix(keys: Sequence[Expression], conditions: Sequence[Comparison]) -> plan.KeyRange | None:
+    """Like `_range`, but equalities alone also make a range: from their last value to the same value."""
+    found, _ = _range(keys, conditions)
+    if found is not None:
+        return found
+    values = [test.values[0] for test in takewhile(bool, (_first(conditions, key, ("=",)) for key in keys)) if test]
+    if not values:
+        return None
+    last = plan.Bound(values.pop(), inclusive=True)
+    return plan.KeyRange(tuple(values), last, last)
+
+
+def _depth(access: plan.KeyRange | None) -> int:
+    """The number of columns that the range restricts."""
+    return 0 if access is None else len(access.prefix) + 1

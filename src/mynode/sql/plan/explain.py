@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TypeAlias, assert_never
+from typing import Final, assert_never
 
 from mynode.base.frozen import Frozen
 from mynode.relation.names import name_of
@@ -19,9 +19,14 @@ from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.plan.explain_formats import Document, written
 from mynode.sql.plan.expression_text import describe, describe_list, describe_sort_key
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.plan.parts import looked_up
 from mynode.values.types import Row
+
+_VARYING_WIDTH: Final = 32
+"""The size assumed for values of varying length, as in PostgreSQL."""
+_MOST: Final = 1e100
+"""Greater estimates are shown as this number, because JSON has no infinity."""
 
 
 @dataclass(slots=True)
@@ -57,8 +62,40 @@ class Summary(Frozen):
     seconds: float
 
 
-Measures: TypeAlias = Mapping[int, Measure]
-"""Measurements by the `id()` of the plan node."""
+class Estimate(Frozen):
+    """What the optimizer expects of one run of a node. Costs are in µs, and include the nodes below.
+
+    Attributes:
+        first_cost: the cost until the first row.
+        width: the size of a row in bytes.
+    """
+
+    first_cost: float
+    cost: float
+    rows: int
+    width: int
+
+    @classmethod
+    def of(cls, first_cost: float, cost: float, rows: float, columns: Sequence[PlanColumn]) -> Estimate:
+        """The estimate as it is shown."""
+        width = sum(column.type.length if column.type.length > 0 else _VARYING_WIDTH for column in columns)
+        first_cost, cost, rows = (min(_MOST, figure) for figure in (first_cost, cost, rows))
+        return cls(round(first_cost, 2), round(cost, 2), round(max(rows, 1)) if rows else 0, width)
+
+    def __str__(self) -> str:
+        return f"(cost={self.first_cost:.2f}..{self.cost:.2f} rows={self.rows} width={self.width})"
+
+    def facts(self) -> Document:
+        """The estimate for the JSON, XML and YAML formats."""
+        costs = {"Startup Cost": float(self.first_cost), "Total Cost": float(self.cost)}
+        return {**costs, "Plan Rows": self.rows, "Plan Width": self.width}
+
+
+class Measures(Frozen):
+    """The figures of plan nodes, by their `id()`. Only ANALYZE has `actual` ones, and COSTS OFF has no `estimated`."""
+
+    estimated: Mapping[int, Estimate]
+    actual: Mapping[int, Measure] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,12 +117,14 @@ class _Shown:
     analyzed: bool = False
     measure: Measure | None = None
     examined: Measure | None = None
+    estimate: Estimate | None = None
     facts: Document = field(default_factory=dict)
 
     def lines(self) -> list[str]:
         """The node and all nodes below it."""
         measured = "" if not self.analyzed else " (never executed)" if self.measure is None else f" {self.measure}"
-        lines = [self.title + measured, *(f"  {detail}" for detail in self.details)]
+        estimated = "" if self.estimate is None else f"  {self.estimate}"
+        lines = [self.title + estimated + measured, *(f"  {detail}" for detail in self.details)]
         if self.measure is not None and self.examined is not None:
             lines.append(f"  Rows Removed by Filter: {self.examined.rows - self.measure.rows}")
         for shown in self.inputs:
@@ -99,6 +138,8 @@ class _Shown:
         found: dict[str, str | int | float | Document | list[Document]] = {"Node Type": self.title, **self.facts}
         if self.label is not None:
             found["Subplan Name"] = self.label
+        if self.estimate is not None:
+            found |= self.estimate.facts()
         for detail in self.details:
             name, _, value = detail.partition(": ")
             found[name] = f"{found[name]}, {value}" if name in found else value
@@ -111,11 +152,12 @@ class _Shown:
         return found
 
 
-def explain(node: plan.Explain, measures: Measures | None = None, summary: Summary | None = None) -> list[Row]:
+def explain(node: plan.Explain, measures: Measures, summary: Summary | None = None) -> list[Row]:
     """The rows of EXPLAIN: lines of text, or one document. ANALYZE adds measurements and a summary."""
     options = node.options
-    if measures is not None and options.without_timing:
-        measures = {key: replace(measure, is_timed=False) for key, measure in measures.items()}
+    if measures.actual is not None and options.without_timing:
+        untimed = {key: replace(measure, is_timed=False) for key, measure in measures.actual.items()}
+        measures = replace(measures, actual=untimed)
     shown = _statement(node.plan, measures)
     if options.without_summary:
         summary = None
@@ -130,7 +172,7 @@ def explain(node: plan.Explain, measures: Measures | None = None, summary: Summa
     return [(line,) for line in lines]
 
 
-def _statement(node: plan.DataPlan | plan.SchemaPlan, measures: Measures | None) -> _Shown:
+def _statement(node: plan.DataPlan | plan.SchemaPlan, measures: Measures) -> _Shown:
     match node:
         case plan.Select():
             return _shown(node.input, measures)
@@ -151,7 +193,7 @@ def _statement(node: plan.DataPlan | plan.SchemaPlan, measures: Measures | None)
     return _measured(_schema_change(node, measures), node, measures)
 
 
-def _schema_change(node: plan.SchemaPlan, measures: Measures | None) -> _Shown:
+def _schema_change(node: plan.SchemaPlan, measures: Measures) -> _Shown:
     """What the statement changes, and which rows it must read or write for this."""
     match node:
         case plan.CreateTable():
@@ -226,7 +268,7 @@ def _names(relations: Sequence[Table | View]) -> str:
     return ", ".join(relation.name for relation in relations)
 
 
-def _per_row(node: plan.Insert | plan.Update | plan.Delete, measures: Measures | None) -> Iterator[_Shown]:
+def _per_row(node: plan.Insert | plan.Update | plan.Delete, measures: Measures) -> Iterator[_Shown]:
     """The queries that run for each changed row."""
     if isinstance(node, plan.Insert) and node.on_conflict is not None and node.on_conflict.update is not None:
         yield from _labelled("Do Update", node.on_conflict.update.values, measures)
@@ -234,22 +276,27 @@ def _per_row(node: plan.Insert | plan.Update | plan.Delete, measures: Measures |
         yield from _labelled("Returning", node.returning.values, measures)
 
 
-def _labelled(label: str, per_row: plan.PerRow, measures: Measures | None) -> Iterator[_Shown]:
+def _labelled(label: str, per_row: plan.PerRow, measures: Measures) -> Iterator[_Shown]:
     if per_row.query is not None:
         yield replace(_shown(per_row.query, measures), label=label)
 
 
-def _shown(node: plan.QueryNode, measures: Measures | None) -> _Shown:
+def _shown(node: plan.QueryNode, measures: Measures) -> _Shown:
     return _measured(_described(node, measures), node, measures)
 
 
-def _measured(
-    shown: _Shown, node: plan.QueryNode | plan.DataPlan | plan.SchemaPlan, measures: Measures | None
-) -> _Shown:
-    return shown if measures is None else replace(shown, analyzed=True, measure=measures.get(id(node), shown.measure))
+def _measured(shown: _Shown, node: plan.QueryNode | plan.DataPlan | plan.SchemaPlan, measures: Measures) -> _Shown:
+    estimate = measures.estimated.get(id(node))
+    below = [each.estimate for each in shown.inputs if each.estimate is not None]
+    if estimate is None and below:  # a statement that changes rows, which costs what its queries do
+        estimate = Estimate(below[0].first_cost, round(sum(each.cost for each in below), 2), 0, 0)
+    shown = replace(shown, estimate=estimate)
+    if measures.actual is None:
+        return shown
+    return replace(shown, analyzed=True, measure=measures.actual.get(id(node), shown.measure))
 
 
-def _described(node: plan.QueryNode, measures: Measures | None) -> _Shown:
+def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
     match node:
         case plan.ValueRows():
             counted = f"{len(node.rows)} row{'' if len(node.rows) == 1 else 's'}"
@@ -335,7 +382,7 @@ def _sides(node: plan.SetOperation) -> Iterator[plan.QueryNode]:
             yield side
 
 
-def _kept_filter(node: plan.Filter, measures: Measures | None) -> _Shown:
+def _kept_filter(node: plan.Filter, measures: Measures) -> _Shown:
     pairs, rest = looked_up(node.condition)
     details: list[str] = []
     if pairs:
@@ -347,7 +394,7 @@ def _kept_filter(node: plan.Filter, measures: Measures | None) -> _Shown:
     return _Shown("Hash Lookup" if pairs else "Kept Rows", tuple(details), (_shown(node.input, measures),))
 
 
-def _join(node: plan.Join, measures: Measures | None) -> _Shown:
+def _join(node: plan.Join, measures: Measures) -> _Shown:
     method = "Hash" if node.keys else "Nested Loop"
     plain = not node.keys and node.kind is plan.JoinKind.INNER
     details: list[str] = []
@@ -392,6 +439,8 @@ def _scan(scan: plan.Scan) -> _Shown:
             return _Shown(title, (f"Index Cond: {_points(names[: len(keys[0])], scan.access)}",), facts=facts)
         case plan.KeyRange():
             return _Shown(title, (f"Index Cond: {_range(names, scan.access)}",), facts=facts)
+        case plan.KeyRanges(ranges):
+            return _Shown(title, (f"Index Cond: ({' OR '.join(_range(names, each) for each in ranges)})",), facts=facts)
     assert_never(scan.access)
 
 
@@ -411,6 +460,8 @@ def _points(names: Sequence[str], points: plan.KeyPoints) -> str:
 
 def _range(names: Sequence[str], access: plan.KeyRange) -> str:
     conditions = [f"{name} = {describe(value)}" for name, value in zip(names, access.prefix, strict=False)]
+    if access.low is not None and access.low.inclusive and access.low == access.high:
+        return f"({' AND '.join((*conditions, f'{names[len(conditions)]} = {describe(access.low.value)}'))})"
     for bound, symbol in ((access.low, ">"), (access.high, "<")):
         if bound is not None:
             name = names[len(access.prefix)]

@@ -90,6 +90,9 @@ def _expressions_of_access(access: plan.Access) -> Iterator[Expression]:
         case plan.KeyRange(prefix, low, high):
             yield from prefix
             yield from (bound.value for bound in (low, high) if bound is not None)
+        case plan.KeyRanges(ranges):
+            for each in ranges:
+                yield from _expressions_of_access(each)
 
 
 def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:

@@ -25,6 +25,7 @@ from mynode.relation.schema import Table
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import AggregateCall, Expression, PlanColumn, WindowCall
 from mynode.sql.plan.expressions import SortKey as SortKey
+from mynode.sql.plan.knowledge import Knowledge
 
 # --- how a table is read ----------------------------------------------------------------------------------------------
 
@@ -69,7 +70,16 @@ class KeyRange(Frozen):
     high: Bound | None
 
 
-Access: TypeAlias = FullScan | KeyPoints | KeyRange
+class KeyRanges(Frozen):
+    """The rows in any of these ranges, each once, in the order of the path.
+
+    For example, with a path (a, b) the ranges `a = 1 AND b > 5` and `a > 1` are the rows after (1, 5).
+    """
+
+    ranges: tuple[KeyRange, ...]
+
+
+Access: TypeAlias = FullScan | KeyPoints | KeyRange | KeyRanges
 
 
 class ComputedPath(Frozen):
@@ -169,7 +179,9 @@ class Scan:
             the order of storage, which is that of the primary key if it has one.
         access: which part of the path is read.
         settled: conditions that all rows of `access` pass. They are not tested again.
-        table_rows: about how many rows the table has (see `optimizer.table_sizes`).
+        table_rows: about how many rows the table has (see `optimizer.assumptions`).
+        knowledge: the statistics of the plan's tables.
+        is_ordered: whether a node above relies on the order of the rows.
         reverse: whether the path is read backwards.
         bare: only the number of rows matters: they have no columns, and are counted in an index if one is read.
         unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
@@ -184,6 +196,8 @@ class Scan:
     access: Access = field(default_factory=FullScan)
     settled: tuple[Expression, ...] = field(default=(), compare=False)
     table_rows: float = field(default=UNKNOWN_ROWS, compare=False)
+    knowledge: Knowledge | None = field(default=None, compare=False, repr=False)
+    is_ordered: bool = False
     reverse: bool = False
     bare: bool = False
     unused: frozenset[int] = field(default=frozenset(), compare=False)

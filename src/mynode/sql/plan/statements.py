@@ -422,6 +422,14 @@ class Nothing(Frozen):
     tag: str
 
 
+class Analyze(Frozen):
+    """ANALYZE, also as a part of VACUUM: gathers statistics of tables, each with the ordinals of its columns."""
+
+    tag: str
+    tables: tuple[tuple[Table, tuple[int, ...]], ...]
+    is_automatic: bool
+
+
 class Compiled(Frozen):
     """A statement that `mynode.sql.routines` has made executable. `execute` is an `execution.context.Execute`."""
 
@@ -466,6 +474,7 @@ Plan: TypeAlias = (
     DataPlan
     | SchemaPlan
     | Explain
+    | Analyze
     | Notify
     | ShowTables
     | SetConstraints

@@ -308,7 +308,7 @@ class Frame:
         plans = _plans(self.context.unrecorded_catalog())
         key = self._key(sql, types), *[(name, slot, types[slot]) for name, slot in tables.items()]
         planned: tuple[PreparedStatement, tuple[SqlType, ...]] | None = plans.get(key)
-        if planned is None or not planned[0].sizes.still_hold(self.context.transaction.view.tree):
+        if planned is None or not planned[0].assumptions.still_hold(self.context.transaction):
             parsed = changed(sql.parsed, ast=_Expansion(sql, types, tables).of(sql.parsed.ast))
             planned = nested(parsed, _parameters(sql, types, tuple(tables.values())), self.context)
             plans.put(key, len(sql.text), planned)

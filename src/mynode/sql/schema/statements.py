@@ -28,6 +28,7 @@ from mynode.sql.planning.with_changes import check_repeatable, with_changes
 from mynode.sql.schema import like
 from mynode.sql.schema.alter_relation import alter_relation, as_alter_relation
 from mynode.sql.schema.alter_table import plan_alter_table
+from mynode.sql.schema.analyze import plan_analyze
 from mynode.sql.schema.comments import plan_comment
 from mynode.sql.schema.foreign_keys import foreign_keys
 from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
@@ -66,6 +67,8 @@ class Planner:
                 return plan.Explain(self._with_plan(statement.statement), statement.options)
             case ast.ShowTables():
                 return plan.ShowTables()
+            case ast.Maintain() if statement.analyzed is not None:
+                return plan_analyze(statement, self._tables)
             case ast.Maintain(command, tables):
                 for name in tables:
                     if command != "REINDEX" or not (self._tables.index(name) or self._tables.primary_key(name)):

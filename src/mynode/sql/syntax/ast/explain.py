@@ -21,6 +21,7 @@ class ExplainOptions(Frozen):
     Attributes:
         analyze: whether the statement also runs.
         format: None for text.
+        without_costs: leaves out the estimates.
         without_timing: leaves out how long each node took.
         without_summary: leaves out what ANALYZE says about the whole statement.
         trace: shows what each node did, instead of the plan.
@@ -31,10 +32,12 @@ class ExplainOptions(Frozen):
     without_timing: bool = False
     without_summary: bool = False
     trace: bool = False
+    without_costs: bool = False
 
     def __str__(self) -> str:
         options = [
             ("ANALYZE", self.analyze),
+            ("COSTS OFF", self.without_costs),
             ("TIMING OFF", self.without_timing),
             ("SUMMARY OFF", self.without_summary),
             ("TRACE", self.trace),

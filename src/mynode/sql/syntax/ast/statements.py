@@ -282,11 +282,18 @@ class LockTable(Located):
 
 
 class Maintain(Located):
-    """`VACUUM [tables]` or `ANALYZE [tables]`. `command` is the first word. Neither has an effect."""
+    """`VACUUM`, `ANALYZE` or `REINDEX`, with the tables that it names. `command` is the first word.
+
+    Attributes:
+        analyzed: if it gathers statistics, the columns that are named after each table.
+        is_automatic: the cluster has issued the ANALYZE.
+    """
 
     command: str
     tables: tuple[TableName, ...]
     position: int
+    analyzed: tuple[tuple[Identifier, ...], ...] | None = None
+    is_automatic: bool = False
 
 
 Statement: TypeAlias = (

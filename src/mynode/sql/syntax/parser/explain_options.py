@@ -9,7 +9,7 @@ from mynode.base.sql_errors import InvalidParameterValueError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 
-_WITHOUT_EFFECT: Final = frozenset({"verbose", "costs", "settings", "buffers", "wal"})
+_WITHOUT_EFFECT: Final = frozenset({"verbose", "settings", "buffers", "wal"})
 """These options have no effect here."""
 _NEEDS_ANALYZE: Final = ("wal", "timing", "trace")
 _ON: Final = frozenset({"true", "on", "1"})
@@ -39,6 +39,8 @@ def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
             case "timing":
                 given["timing"] = _parse_switch(cursor)
                 options = replace(options, without_timing=not given["timing"])
+            case "costs":
+                options = replace(options, without_costs=not _parse_switch(cursor))
             case "summary":
                 options = replace(options, without_summary=not _parse_switch(cursor))
             case name if name in _WITHOUT_EFFECT:

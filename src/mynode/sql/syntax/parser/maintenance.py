@@ -1,9 +1,10 @@
-"""COMMENT ON, and statements without an effect: VACUUM, ANALYZE, REINDEX and a LOCK."""
+"""COMMENT ON, VACUUM, ANALYZE and REINDEX."""
 
 from __future__ import annotations
 
 from typing import Final
 
+from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
@@ -55,20 +56,35 @@ def parse_maintenance(cursor: Cursor) -> ast.Maintain:
     """`VACUUM | ANALYZE [(options) | words] [table [(columns)], ...]`."""
     token = cursor.advance()
     command = "VACUUM" if token.value == "vacuum" else "ANALYZE"
-    if cursor.accept("("):
-        while cursor.symbol not in (")", END):
-            cursor.advance()
-        cursor.expect(")")
-    while cursor.symbol in _OPTIONS:
-        cursor.advance()
+    options = _parse_options(cursor)
     tables: list[ast.TableName] = []
+    columns: list[tuple[ast.Identifier, ...]] = []
     while cursor.at_name():
         tables.append(parse_table(cursor))
-        if cursor.symbol == "(":
-            parse_columns(cursor)
+        columns.append(parse_columns(cursor) if cursor.symbol == "(" else ())
         if not cursor.accept(","):
             break
-    return ast.Maintain(command, tuple(tables), token.position)
+    analyzes = command == "ANALYZE" or not options.isdisjoint(("analyze", "analyse"))
+    if any(columns) and not analyzes:
+        raise FeatureNotSupportedError("ANALYZE option must be specified when a column list is provided")
+    analyzed = tuple(columns) if analyzes else None
+    return ast.Maintain(command, tuple(tables), token.position, analyzed, "automatic" in options)
+
+
+def _parse_options(cursor: Cursor) -> set[str]:
+    """`(option [value], ...)`, or some words without parentheses. Returns the options that are on."""
+    options = set()
+    if cursor.accept("("):
+        while True:
+            name = cursor.advance().value
+            if cursor.symbol in (",", ")", END) or cursor.advance().value.lower() not in ("false", "off", "0"):
+                options.add(name)
+            if not cursor.accept(","):
+                break
+        cursor.expect(")")
+    while cursor.symbol in _OPTIONS:
+        options.add(cursor.advance().value)
+    return options
 
 
 def parse_reindex(cursor: Cursor) -> ast.Maintain:

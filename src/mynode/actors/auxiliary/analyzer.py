@@ -1,0 +1,138 @@
+"""analyzer: on the leader, gathers new statistics for tables that have changed enough."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+import structlog
+import trio
+
+from mynode.actors.auxiliary.own_statements import run_own_statement
+from mynode.actors.rpc_front import RpcFrontActor
+from mynode.base.errors import LoadError
+from mynode.base.ids import Version
+from mynode.base.process.imports import late_import
+from mynode.mvcc.keyspace import CATALOG, INDEXES
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog, databases
+from mynode.relation.keys import ABOVE, CATALOG_END, row_prefix
+from mynode.relation.names import is_temporary
+from mynode.relation.statistics.records import statistics_of
+from mynode.sql.syntax.keywords import always_quoted
+
+log = structlog.get_logger(__name__)
+
+INTERVAL_S: Final = 5.0
+_AGAIN_AFTER_S: Final = 60.0
+"""The least time between two analyses of a table, unless its size has doubled or halved."""
+_CHANGED_ROWS: Final = 100
+_CHANGED_SHARE: Final = 0.1
+"""A table is due when `_CHANGED_ROWS` and this share of its rows have changed."""
+_REST: Final = 10
+"""After an analysis, the actor rests this many times as long as the analysis took, but at most `_AGAIN_AFTER_S`."""
+
+
+class AnalyzerActor:
+    """Looks for changed tables every few seconds. If no row and no table has changed, that costs one look at the tree.
+
+    A table is analyzed by an ordinary ANALYZE, which pauses for other statements and reads without locks. It gives up
+    if the table is locked against writers, and a later round tries again. Temporary tables are left to their sessions.
+
+    Args:
+        is_responsible: whether this node leads, and all members can use statistics.
+    """
+
+    def __init__(
+        self,
+        *,
+        front: RpcFrontActor,
+        newest_view: Callable[[], ReadView],
+        catalog_of: Callable[[Transaction], Catalog],
+        is_responsible: Callable[[], bool],
+        random: Random,
+    ) -> None:
+        self._front = front
+        self._newest_view = newest_view
+        self._catalog_of = catalog_of
+        self._is_responsible = is_responsible
+        self._random = random
+        self._seen: Version = 0
+        self._tables: dict[int, tuple[str, str]] = {}  # by id: the name of the database, and of the table in SQL
+        self._waiting: set[int] = set()
+        self._analyzed_at: dict[int, float] = {}
+
+    async def run(self) -> None:
+        """Run the actor until it is cancelled."""
+        while True:
+            await trio.sleep(INTERVAL_S)
+            if self._is_responsible():
+                await self._note_changes()
+                for table_id in sorted(self._waiting):
+                    await trio.lowlevel.checkpoint()
+                    try:
+                        await self._analyze_if_due(table_id)
+                    except LoadError as error:
+                        log.warning("table not analyzed yet", table=self._tables[table_id][1], error=error.message)
+
+    async def _note_changes(self) -> None:
+        """Add the tables that have changed since the last round, or are new, to the waiting ones."""
+        view, seen = self._newest_view(), self._seen
+        self._seen = view.version
+        if not view.newest_exceeds(CATALOG, INDEXES, seen):
+            return
+        if view.newest_exceeds(CATALOG, CATALOG_END, seen):
+            before, self._tables = self._tables, self._tables_in(view)
+            self._waiting = (self._waiting & self._tables.keys()) | (self._tables.keys() - before.keys())
+            self._analyzed_at = {each: at for each, at in self._analyzed_at.items() if each in self._tables}
+        for number, table_id in enumerate(self._tables):
+            low = row_prefix(table_id)
+            if view.newest_exceeds(low, low + ABOVE, seen):
+                self._waiting.add(table_id)
+            if number % 100 == 99:
+                await trio.lowlevel.checkpoint()
+
+    def _tables_in(self, view: ReadView) -> dict[int, tuple[str, str]]:
+        found = {}
+        for database, number in databases(view).items():
+            transaction = Transaction(view, record_reads=False)
+            transaction.database = number
+            for table in self._catalog_of(transaction).tables.values():
+                if not is_temporary(table.schema):
+                    found[table.id] = database, f"{always_quoted(table.schema)}.{always_quoted(table.name)}"
+        return found
+
+    async def _analyze_if_due(self, table_id: int) -> None:
+        """The table stops waiting, unless it is due and could not be analyzed yet."""
+        rest_s = self._rest_before(table_id)
+        if rest_s is not None:
+            started = trio.current_time()
+            if started < self._analyzed_at.get(table_id, -rest_s) + rest_s or not self._is_responsible():
+                return
+            database, name = self._tables[table_id]
+            self._analyzed_at[table_id] = started
+            sql = f"ANALYZE (AUTOMATIC) {name}"
+            error = await run_own_statement(self._front, self._random, database, sql, {"lock_timeout": "100ms"})
+            await trio.sleep(min(_REST * (trio.current_time() - started), _AGAIN_AFTER_S))
+            if error is not None:
+                log.debug("table not analyzed yet", table=name, error=error.message)
+                return
+        self._waiting.discard(table_id)
+
+    def _rest_before(self, table_id: int) -> float | None:
+        """How long after its last analysis the table is due; None if too little has changed."""
+        with late_import("statistics"):
+            from mynode.relation.statistics.sampling import changes_of
+
+        view = self._newest_view()
+        now, statistics = changes_of(view.tree, table_id), statistics_of(view, table_id)
+        rows = 0 if statistics is None else statistics.summary.rows
+        if now.changed < _CHANGED_ROWS + rows * _CHANGED_SHARE and not _is_resized(rows, now.rows, by=8):
+            return None
+        return 0.0 if _is_resized(rows, now.rows, by=2) else _AGAIN_AFTER_S
+
+
+def _is_resized(rows: int, other: int, *, by: int) -> bool:
+    return max(rows, other) >= min(rows, other) * by + _CHANGED_ROWS

@@ -1,0 +1,152 @@
+"""Describes the columns of a table from a sample of its rows, and stores the result."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+from datetime import datetime
+from hashlib import blake2b
+from math import sqrt
+from typing import Final
+
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.keys import ABOVE, row_prefix
+from mynode.relation.records import record_decoder
+from mynode.relation.schema import Table
+from mynode.relation.statistics.records import Distribution, Summary, column_key, encode, statistics_of, summary_key
+from mynode.relation.statistics.sampling import sample_of
+from mynode.values.compare import has_labels
+from mynode.values.key_codec import encode_value
+from mynode.values.sizes import value_bytes
+from mynode.values.types import SHORT_TYPES, SqlType, Value, has_rows, is_comparable
+
+_MOST_COMMON: Final = 100
+_BUCKETS: Final = 100
+_LONGEST_BYTES: Final = 256
+"""Longer values are not stored, and each counts as distinct."""
+
+
+def analyze(
+    transaction: Transaction, table: Table, ordinals: Collection[int], now: datetime, *, is_automatic: bool
+) -> None:
+    """Write new statistics for these columns. The table's other columns keep theirs."""
+    sample, decode = sample_of(transaction, table), record_decoder(table)
+    blocks = [[decode(record) for record in with_pauses(block)] for block in sample.blocks]
+    before = statistics_of(transaction, table.id)
+    old = {} if before is None else before.records
+    new = {column.slot: old[column.slot] for column in table.columns if column.slot in old and blocks}
+    for ordinal in ordinals if blocks else ():
+        column = table.columns[ordinal]
+        values = ([row[ordinal] for row in block] for block in blocks)
+        new[column.slot] = encode(distribution(column.type, values, sample.table_rows))
+    for slot in old.keys() - new.keys():
+        transaction.delete(column_key(table.id, slot))
+    checksum = blake2b(digest_size=16)
+    for slot, record in sorted(new.items()):
+        checksum.update(slot.to_bytes(4) + record)
+        if record != old.get(slot):
+            transaction.put(column_key(table.id, slot), record)
+    low = row_prefix(table.id)
+    found = sample.table_rows, transaction.view.tree.estimated_count(low, low + ABOVE), checksum.digest()
+    summary = Summary(*found)
+    if before is not None:
+        summary = replace(before.summary, rows=summary.rows, records=summary.records, checksum=summary.checksum)
+    if is_automatic:
+        summary = replace(summary, automatic_at=now, automatic_runs=summary.automatic_runs + 1)
+    else:
+        summary = replace(summary, manual_at=now, manual_runs=summary.manual_runs + 1)
+    transaction.put(summary_key(table.id), encode(summary))
+
+
+class _Counts:
+    """How often each value occurs in a sample. Values are counted by their keys, which are equal if the values are.
+
+    Attributes:
+        rows, blocks: for each key, the number of rows and of blocks that have it.
+        uncounted: the number of values that are too long, or cannot be compared.
+    """
+
+    __slots__ = ("blocks", "nulls", "rows", "sampled", "size_bytes", "uncounted", "values")
+
+    def __init__(self, type_: SqlType, blocks: Iterable[Sequence[Value]]) -> None:
+        self.rows, self.blocks = Counter[bytes](), Counter[bytes]()
+        self.values: dict[bytes, Value] = {}
+        self.sampled = self.nulls = self.uncounted = self.size_bytes = 0
+        is_short, has_keys = type_.base in SHORT_TYPES, _has_keys(type_)
+        for block in blocks:
+            pause_if_due()
+            present = [value for value in block if value is not None]
+            self.sampled += len(block)
+            self.nulls += len(block) - len(present)
+            short = present
+            if not is_short or not has_keys:
+                sizes = list(map(value_bytes, present))
+                short = [value for value, size in zip(present, sizes, strict=True) if size <= _LONGEST_BYTES]
+                short = short if has_keys else []
+                self.size_bytes += sum(size for size in sizes if size > _LONGEST_BYTES or not has_keys)
+                self.uncounted += len(present) - len(short)
+            keys = list(map(encode_value, short))
+            self.size_bytes += sum(map(len, keys)) - len(keys)
+            self.rows.update(keys)
+            self.blocks.update(set(keys))
+            self.values.update(zip(keys, short, strict=True))
+
+
+def _has_keys(type_: SqlType) -> bool:
+    return is_comparable(type_) and not has_rows(type_)
+
+
+def distribution(type_: SqlType, blocks: Iterable[Sequence[Value]], table_rows: int) -> Distribution:
+    """The distribution of a column, from its values in the blocks of a sample. There must be at least one value."""
+    counts = _Counts(type_, blocks)
+    sampled_share = min(1.0, counts.sampled / max(1, table_rows))
+    common = _common(counts, is_whole=sampled_share == 1)
+    return Distribution(
+        type_.base.name,
+        counts.nulls / counts.sampled,
+        round(counts.size_bytes / max(1, counts.sampled - counts.nulls)),
+        _distinct(counts, sampled_share) if _has_keys(type_) else 0,
+        tuple(counts.values[key] for key in common),
+        tuple(counts.rows[key] / counts.sampled for key in common),
+        () if has_labels(type_) else tuple(counts.values[key] for key in _bounds(counts.rows, common)),
+    )
+
+
+def _distinct(counts: _Counts, sampled_share: float) -> float:
+    """The number of distinct values in the table: the more of them the sample has only once, the more it has missed.
+
+    This is the estimator Duj1 of Haas and Stokes (1998). A value counts once for each block that has it, as in COLLAPSE
+    of Chaudhuri, Das and Srivastava (2004). Otherwise the items of one order, which are stored together, would make
+    order numbers look common.
+    """
+    seen = len(counts.blocks) + counts.uncounted
+    once = list(counts.blocks.values()).count(1) + counts.uncounted
+    occurrences = counts.blocks.total() + counts.uncounted
+    return round(seen / (1 - (1 - sampled_share) * once / occurrences)) if occurrences else 0
+
+
+def _common(counts: _Counts, *, is_whole: bool) -> list[bytes]:
+    """The values that repeat, if few do; else those that are more frequent than chance explains."""
+    fewest_blocks = 1 if is_whole else 2
+    least = 1.0
+    if len(counts.rows) > _MOST_COMMON:
+        mean = counts.rows.total() / len(counts.rows)
+        least = mean + 4 * sqrt(mean)
+    frequent = [
+        (-rows, key)
+        for key, rows in with_pauses(counts.rows.items())
+        if rows > least and counts.blocks[key] >= fewest_blocks
+    ]
+    return [key for _, key in sorted(frequent)[:_MOST_COMMON]]
+
+
+def _bounds(rows: Counter[bytes], common: Collection[bytes]) -> list[bytes]:
+    """The keys that divide the rows without a common value into equal parts, with the least and the greatest."""
+    keys = sorted(rows.keys() - common)
+    if len(keys) < 2:
+        return []
+    ordered = [key for key in with_pauses(keys) for _ in range(rows[key])]
+    buckets = min(_BUCKETS, len(keys) - 1)
+    return [ordered[number * (len(ordered) - 1) // buckets] for number in range(buckets + 1)]

@@ -1,0 +1,90 @@
+"""ANALYZE, and the system tables that show its results. Imported on first use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from mynode.base.pausing import with_pauses
+from mynode.relation.roles import OWNERSHIP, SELECT
+from mynode.relation.schema import Column, Table
+from mynode.relation.statistics.gathering import analyze
+from mynode.relation.statistics.records import Distribution, Summary, statistics_of
+from mynode.relation.statistics.sampling import changes_of
+from mynode.sql import plan
+from mynode.sql.binding.privileges import current_role, has_privilege
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.plan.result import Completion, Notice
+from mynode.values.reals import to_real
+from mynode.values.text import formatter
+from mynode.values.types import Row, Value
+
+_WARNING: Final = "01000"
+_GROWING: Final = 0.1
+"""With more distinct values than this share of the rows, pg_stats shows the negated share instead of their number."""
+
+VALUE_COLUMNS: Final = (
+    "schemaname tablename attname inherited null_frac avg_width n_distinct most_common_vals most_common_freqs"
+    " histogram_bounds"
+)
+
+
+def analyze_tables(node: plan.Analyze, context: ExecutionContext) -> Completion:
+    """Analyze the tables that the current role owns, or all of them for the owner of the database."""
+    if context.settings is not None and context.settings.get("transaction_read_only") == "on":
+        return Completion(node.tag, -1, notices=(_warning("statistics are not stored in a read-only transaction"),))
+    catalog = context.unrecorded_catalog()
+    role, notices = current_role(catalog), []
+    for table, ordinals in node.tables:
+        if any(has_privilege(catalog, role, owned, OWNERSHIP) for owned in (table, catalog.here)):
+            analyze(context.transaction, table, ordinals, context.present(), is_automatic=node.is_automatic)
+        else:
+            notices.append(_warning(f'skipping "{table.name}" --- only table or database owner can analyze it'))
+    return Completion(node.tag, -1, notices=tuple(notices))
+
+
+def _warning(message: str) -> Notice:
+    return Notice(message, _WARNING, "WARNING")
+
+
+def value_rows(context: ExecutionContext) -> Iterator[Row]:
+    """The `VALUE_COLUMNS` of pg_stats. They quote values, so they cover only tables that the current role may read."""
+    catalog = context.unrecorded_catalog()
+    role = current_role(catalog)
+    for table in with_pauses(catalog.tables.values()):
+        statistics = statistics_of(context.transaction, table.id)
+        if statistics is not None and has_privilege(catalog, role, table, SELECT):
+            for column in with_pauses(table.columns):
+                if (found := statistics.column(column)) is not None:
+                    described = _described(column, found.values, statistics.summary.rows)
+                    yield table.schema, table.name, column.name, False, *described
+
+
+def _described(column: Column, values: Distribution, rows: int) -> Row:
+    def texts(listed: Sequence[Value]) -> Value:
+        return tuple(map(formatter(column.type), listed)) or None
+
+    distinct = -min(1, values.distinct / rows) if values.distinct > rows * _GROWING else values.distinct
+    length = column.type.length
+    return (
+        *(to_real(values.null_share), length if length > 0 else values.width, to_real(float(distinct))),
+        *(texts(values.common), tuple(map(to_real, values.shares)) or None, texts(values.bounds)),
+    )
+
+
+def activity(column: str, context: ExecutionContext, row: Row) -> Value:
+    """A column about ANALYZE in pg_stat_user_tables, for the table whose oid begins the row."""
+    table = context.objects().relations[int(str(row[0]))].of
+    if not isinstance(table, Table):
+        return None
+    if column == "n_mod_since_analyze":
+        return changes_of(context.transaction.view.tree, table.id).changed
+    statistics = statistics_of(context.transaction, table.id)
+    summary = Summary(0, 0, b"") if statistics is None else statistics.summary
+    values: dict[str, Value] = {
+        "last_analyze": summary.manual_at,
+        "last_autoanalyze": summary.automatic_at,
+        "analyze_count": summary.manual_runs,
+        "autoanalyze_count": summary.automatic_runs,
+    }
+    return values[column]

@@ -1,0 +1,59 @@
+"""Chooses among several plans of a statement by the values of its parameters.
+
+    SELECT * FROM job WHERE tenant = $1 AND state = $2         with indexes on tenant and on state
+
+The index on `state` is the best for 'ready', which few rows have, and the worst for 'done'. So each execution looks up
+the share of rows that its values keep, rounds it to a power of 4, and runs the plan for these rounded shares. That plan
+is made when it is first needed. It depends only on the rounded shares, so it is the same on all nodes, and it is
+correct for all values. Expressions such as `now() - interval '1 day'` count as parameters here.
+
+PostgreSQL plans each execution again instead, until one plan seems good enough for all. Here, planning takes as long as
+dozens of short executions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from math import dist, log
+from typing import Final, TypeAlias
+
+from mynode.base.limits import PLAN_VARIANTS
+from mynode.base.sql_errors import SqlError
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.plan.knowledge import ValueTest
+
+_STEP: Final = 4
+_LEAST_SHARE: Final = _STEP**-12
+
+_Levels: TypeAlias = tuple[int, ...]
+"""For each test, the exponent of its rounded share."""
+
+
+def by_values(
+    general: Execute, tests: Sequence[ValueTest], planned_for: Callable[[Mapping[ValueTest, float]], Execute]
+) -> Execute:
+    """Runs the variant for the shares of rows that pass the tests.
+
+    Args:
+        general: the plan for unknown values. It runs if a value cannot be computed, and raises the error if it needs
+            that value.
+    """
+    computed = [(test, Compiler().values(test.values)) for test in tests]
+    variants: dict[_Levels, Execute] = {}
+
+    def variant_for(levels: _Levels) -> Execute:
+        if len(variants) >= PLAN_VARIANTS:
+            return variants[min(variants, key=lambda other: dist(levels, other))]
+        shares = {test: float(_STEP) ** level for test, level in zip(tests, levels, strict=True)}
+        return variants.setdefault(levels, planned_for(shares))
+
+    def run(context: ExecutionContext) -> Execution:
+        try:
+            shares = [test.share(values(context)) for test, values in computed]
+        except SqlError:
+            return general(context)
+        levels = tuple([round(log(max(share, _LEAST_SHARE), _STEP)) for share in shares])
+        return (variants.get(levels) or variant_for(levels))(context)
+
+    return run

@@ -1,0 +1,72 @@
+"""What the optimizer knows about the tables of one plan, and a log of what it has used.
+
+The log decides how long the plan holds (`optimizer.assumptions`), and for which parameter values
+(`execution.variants`). A plan without alternatives, such as a look-up by key, uses nothing. So it holds for all data,
+and is never checked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import with_pauses
+from mynode.relation.keys import ABOVE
+from mynode.relation.statistics.records import ColumnStatistics, TableStatistics
+from mynode.sql.plan.expressions import Expression
+from mynode.values.key_codec import encode_value
+from mynode.values.types import Value
+
+
+class ValueTest(Frozen):
+    """A comparison of a column with values, which keeps a share of the rows that depends on these values.
+
+    Attributes:
+        operators: for each value `=`, `<`, `<=`, `>` or `>=`. A row passes if it equals any value, or if it is within
+            all bounds.
+    """
+
+    column: ColumnStatistics
+    operators: tuple[str, ...]
+    values: tuple[Expression, ...]
+
+    def share(self, values: Sequence[Value]) -> float:
+        """The share of rows that pass, if the expressions have these values."""
+        if self.operators[0] == "=":
+            return min(1.0, sum(map(self.column.share_of, with_pauses(values))))
+        if any(value is None for value in values):
+            return 0.0
+        low = max(self._limits(values, ">", ">="), default=b"")
+        return self.column.share_between(low, min(self._limits(values, "<=", "<"), default=ABOVE))
+
+    def _limits(self, values: Sequence[Value], after: str, before: str) -> Iterator[bytes]:
+        for operator, value in zip(self.operators, values, strict=True):
+            if operator in (after, before):
+                yield encode_value(value) + (ABOVE if operator == after else b"")
+
+
+class Knowledge:
+    """The row counts and statistics of a plan's tables, by table id.
+
+    Attributes:
+        assumed: the shares to assume for tests whose values are known only at run time.
+        asked: the tests of that kind whose share an estimate has needed.
+        is_used: whether any estimate was made.
+        computed: a cache for shares that take long to compute.
+    """
+
+    __slots__ = ("asked", "assumed", "computed", "is_used", "rows", "statistics")
+
+    def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
+        self.rows = rows
+        self.statistics = statistics
+        self.assumed: Mapping[ValueTest, float] = {}
+        self.asked: dict[ValueTest, None] = {}
+        self.is_used = False
+        self.computed: dict[object, float | None] = {}
+
+    def assuming(self, shares: Mapping[ValueTest, float]) -> Knowledge:
+        """The same knowledge with an empty log, for another variant of the plan."""
+        other = Knowledge(self.rows, self.statistics)
+        other.assumed, other.computed = shares, self.computed
+        return other
