@@ -81,7 +81,7 @@ def test_a_plan_is_kept_while_its_tables_are_about_the_same() -> None:
     for table in ("a", "other"):
         database.execute(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, n INTEGER)")
     insert(database, "a", 0, 1_000)
-    parsed = database.engine.parse("SELECT count(*) FROM a")
+    parsed = database.engine.parse("SELECT count(*) FROM a JOIN a AS b ON a.n = b.id")
     first = database.engine.prepare(parsed, database.view)
     insert(database, "other", 0, 10_000)
     insert(database, "a", 1_000, 2_000)
