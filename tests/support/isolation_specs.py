@@ -49,12 +49,7 @@ SUBJECTS = {
 """All of PostgreSQL 15's specs on these subjects, whether or not MyNode can run them."""
 SPECS = [name for names in SUBJECTS.values() for name in names.split()]
 NEEDS = {
-    "eval-plan-qual": "inheritance, partitions, ctid",
-    "tuplelock-partition": "partitions",
-    "fk-partitioned-1": "partitions",
-    "fk-partitioned-2": "partitions",
-    "fk-snapshot": "partitions",
-    "insert-conflict-do-update-4": "partitions",
+    "eval-plan-qual": "inheritance, ctid",
     "insert-conflict-specconflict": "speculative insertion",
     "deadlock-parallel": "parallel query",
 }

@@ -80,7 +80,7 @@ from mynode.relation.roles import (
     with_grant,
 )
 from mynode.relation.routines import Routine, decode_routine, encode_routine
-from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
+from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Partitioning, Schema, Sequence, Table, View
 from mynode.values.types import is_comparable
 
 CatalogVersion: TypeAlias = int
@@ -135,6 +135,13 @@ class Catalog:
     def here(self) -> Database:
         """The database to which this catalog belongs."""
         return next(each for each in self.databases.values() if each.id == self.database)
+
+    @property
+    def has_partitions(self) -> bool:
+        """Whether any table is partitioned."""
+        if Partitioning not in self.derived:
+            self.derived[Partitioning] = any(table.partitioning for table in self.tables.values())
+        return bool(self.derived[Partitioning])
 
     @classmethod
     def load(cls, source: ReadView | Transaction, database: DatabaseId = FIRST_DATABASE) -> Catalog:

@@ -32,6 +32,7 @@ have triggers (`routines`). Schemas and databases can have default_grants (creat
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
+Tables can have partitioning (strategy, keys, revision) and partition (parent, kinds, values).
 These fields are written only once all nodes know them (`base.versions`).
 """
 
@@ -43,6 +44,7 @@ from typing import Any, Final, TypeAlias
 from zlib import crc32
 
 import msgpack
+from msgspec.structs import astuple
 
 from mynode.base.invariant import invariant, unreachable
 from mynode.mvcc.keyspace import DatabaseId
@@ -61,6 +63,8 @@ from mynode.relation.schema import (
     Index,
     KeyColumn,
     OnCommit,
+    Partition,
+    Partitioning,
     PrimaryKey,
     ReferentialAction,
     Schema,
@@ -125,6 +129,8 @@ def encode_table(table: Table) -> bytes:
                 "on_commit": table.on_commit and table.on_commit.value,
                 "ignores_references": table.ignores_references,
                 "triggers": encode_triggers(table.triggers),
+                "partitioning": table.partitioning and astuple(table.partitioning),
+                "partition": table.partition and astuple(table.partition),
                 **_access(table),
             },
             required=("id", "columns", "slots"),
@@ -207,6 +213,8 @@ def _decode_table(fields: _Fields) -> Table:
         **_decode_access(fields),
         on_commit=OnCommit(fields["on_commit"]) if "on_commit" in fields else None,
         ignores_references=fields.get("ignores_references", False),
+        partitioning=Partitioning(*fields["partitioning"]) if "partitioning" in fields else None,
+        partition=Partition(*fields["partition"]) if "partition" in fields else None,
         triggers=decode_triggers(fields.get("triggers")),
     )
 

@@ -61,6 +61,11 @@ class Reference:
         """The objects that a foreign key violation names. The table is always the child."""
         return ErrorSubject(self.child.table.name, constraint=self.foreign_key.name)
 
+    @property
+    def names(self) -> tuple[str, str]:
+        """The constraint and the child table, as the error about a changed parent names them."""
+        return self.foreign_key.name, self.child.table.name
+
     def _unique_key(self) -> tuple[tuple[int, ...], IndexEntries | None]:
         """The parent's primary key, or else its unique index, that consists of the referenced columns.
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from dataclasses import replace
 from enum import Enum
-from typing import Final
+from typing import ClassVar, Final
 
 from mynode.base.frozen import Frozen
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
@@ -253,6 +253,38 @@ class OnCommit(Enum):
     DROP = "DROP"
 
 
+class Partitioning(Frozen):
+    """PARTITION BY. Such a table has no rows of its own; `mynode.sql.partitions` passes everything on.
+
+    Attributes:
+        strategy: `range`, `list` or `hash`.
+        keys: SQL text of each column or expression.
+        revision: counts ATTACH and DETACH, so that each changes the table's record and conflicts with the others.
+    """
+
+    strategy: str
+    keys: tuple[str, ...]
+    revision: int = 0
+
+
+class Partition(Frozen):
+    """PARTITION OF.
+
+    Attributes:
+        kinds: a letter for each of the values; empty for the DEFAULT partition.
+        values: a record (see `records`) with the values of a list, the lower and then the upper end of a range, or the
+            modulus and the remainder.
+    """
+
+    VALUE: ClassVar = "v"
+    MINVALUE: ClassVar = "<"
+    MAXVALUE: ClassVar = ">"
+
+    parent: RelationKey
+    kinds: str
+    values: bytes
+
+
 class Table(Frozen):
     """A table. If it has no primary key, its rows have a row id instead, which statements cannot see.
 
@@ -287,6 +319,8 @@ class Table(Frozen):
     on_commit: OnCommit | None = None
     ignores_references: bool = False
     triggers: tuple[Trigger, ...] = ()
+    partitioning: Partitioning | None = None
+    partition: Partition | None = None
 
     @property
     def key(self) -> RelationKey:

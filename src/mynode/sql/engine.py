@@ -54,7 +54,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
 from mynode.sql import plan
-from mynode.sql.binding.late import CALLED, routines
+from mynode.sql.binding.late import CALLED, partitions, routines
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import (
     Convert,
@@ -475,12 +475,22 @@ def _plan(
         bound = with_computed_paths(Planner(tables, parameters).statement(parsed.ast))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         node = optimize(bound, knowledge, without_rule)
-        new_builder = partial(Builder, tuple(tables.used.values()), [routine for routine, _ in calls])
+        is_partitioned = any(table.partitioning for table in tables.used.values())
+        if is_partitioned:
+            node = partitions.with_partition_scans(node, tables)
+        new_builder = partial(
+            Builder,
+            tuple(tables.used.values()),
+            [routine for routine, _ in calls],
+            catalog if catalog.has_partitions else None,
+        )
         builder = new_builder()
         execute = builder.statement(node)
         if knowledge.asked:
-            variant = partial(_variant, bound, knowledge, without_rule, new_builder)
+            variant = partial(_variant, bound, knowledge, without_rule, new_builder, tables if is_partitioned else None)
             execute = by_values(execute, tuple(knowledge.asked), variant)
+        if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
+            execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if catalog.routines and isinstance(node, plan.SchemaPlan):
             execute = routines.with_dependents(execute, node, parsed.ast)
         if tables.notices:
@@ -519,11 +529,13 @@ def _variant(
     knowledge: Knowledge,
     without_rule: Rule | None,
     new_builder: Callable[[], Builder],
+    partitioned: TableNames | None,
     shares: Mapping[ValueTest, float],
 ) -> Execute:
     """The statement, optimized for parameter values that keep these shares of the rows."""
     try:
-        return new_builder().statement(optimize(bound, knowledge.assuming(shares), without_rule))
+        node = optimize(bound, knowledge.assuming(shares), without_rule)
+        return new_builder().statement(partitions.with_partition_scans(node, partitioned) if partitioned else node)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
 

@@ -61,6 +61,7 @@ from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
+from mynode.sql.functions.partitions import TABLE_OF_KEY
 from mynode.sql.functions.records import entry_of
 from mynode.sql.functions.registry import is_function
 from mynode.sql.functions.series import as_records
@@ -279,7 +280,13 @@ class Binder:
                 return variable
         found: Expression | None = self._find_column(node)
         if found is None and node.column == "tableoid" and (oid := self._scope.table_oid(node.table)):
-            return Constant(oid, OID)
+            marker = next(
+                source.marker
+                for source in self._scope.sources
+                if source.oid == oid and node.table in (None, source.name, source.qualified)
+            )
+            self._use(() if marker is None else (marker,), node.position)
+            return Constant(oid, OID) if marker is None else Call(TABLE_OF_KEY, (ColumnValue(marker),))
         if found is None and node.table is None and node.column == "user":  # `user` is not a reserved word here
             return self._calls.function("current_user", (), (), node.position)
         if found is None and node.table is None:

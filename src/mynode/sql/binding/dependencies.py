@@ -23,7 +23,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.routines import Routine
-from mynode.relation.schema import Check, Column, Index, Schema, Table, UserType, View
+from mynode.relation.schema import Check, Column, Index, Partitioning, Schema, Table, UserType, View
 from mynode.sql.binding.names import shown
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.syntax import ast
@@ -132,7 +132,7 @@ class Definition(Frozen):
     """
 
     owner: Table | View | UserType
-    part: Column | Check | Index | None
+    part: Column | Check | Index | Partitioning | None
     text: str
 
     def __str__(self) -> str:
@@ -148,6 +148,8 @@ class Definition(Frozen):
                 return f"constraint {name} on {of}"
             case Index(name=name):
                 return f"index {name}"
+            case Partitioning():
+                return f"partition key of {of}"
         return f"default value for {of}"
 
     def names(self, catalog: Catalog) -> list[Name]:
@@ -178,6 +180,8 @@ def _definitions(catalog: Catalog) -> Iterator[Definition]:
         yield from (Definition(table, each, text) for each in table.columns if (text := each.default or each.generated))
         yield from (Definition(table, check, check.condition) for check in table.checks)
         yield from (Definition(table, index, text) for index in table.indexes for text in index.expressions)
+        if table.partitioning is not None:
+            yield from (Definition(table, table.partitioning, text) for text in table.partitioning.keys)
     yield from (Definition(view, None, view.query) for view in catalog.views.values())
 
 
@@ -198,6 +202,9 @@ def changed_table(table: Table, change: Change) -> Table:
         new = replace(old, columns=keys, condition=old.condition and texts[old.condition])
         return None if None in texts.values() else new
 
+    if (by := table.partitioning) is not None:
+        keys = tuple(change(Definition(table, by, text)) or text for text in by.keys)
+        table = replace(table, partitioning=replace(by, keys=keys))
     return replace(
         table,
         columns=tuple(map(column, table.columns)),

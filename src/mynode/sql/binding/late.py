@@ -13,13 +13,15 @@ from mynode.base.process.imports import LateModule
 from mynode.relation.routines import Routine
 from mynode.sql.syntax import ast
 
-__all__ = ["CALLED", "inverted", "routines"]
+__all__ = ["CALLED", "inverted", "partitions", "routines"]
 
 if TYPE_CHECKING:
     from mynode.sql.inverted import api as inverted
+    from mynode.sql.partitions import api as partitions
     from mynode.sql.routines import door as routines
 else:
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
+    partitions = LateModule("mynode.sql.partitions.api", "partitions")
     routines = LateModule("mynode.sql.routines.door", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")

@@ -63,6 +63,7 @@ class Source(Frozen):
         qualified: the name with its schema, as in `schema.table.column`; None if there is an alias.
         optional: an outer join can return rows without it, whose columns are all NULL.
         marker: a hidden column that is NULL only in the rows that an outer join returns without this source.
+            For a partitioned table it is the key of the row, which tells its partition.
         is_value: it is a function with one column, so its name means this column rather than a row.
         row: in a view, the table's columns as they are now, for a whole row. `columns` are those that the view knows.
     """
@@ -159,8 +160,8 @@ class Scope(Frozen):
         return found[0] if found else None
 
     def table_oid(self, name: str | None) -> int:
-        """The oid of the source with this name, or of the only source; 0 if there is none."""
-        found = [source.oid for source in self.sources if name is None or source.is_called(name)]
+        """The oid of the source with this name, or of the only table; 0 if there is none."""
+        found = [source.oid for source in self.sources if source.oid and (name is None or source.is_called(name))]
         return found[0] if len(found) == 1 else 0
 
     def has_source(self, name: str) -> bool:

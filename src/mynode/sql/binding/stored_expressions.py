@@ -16,6 +16,7 @@ from mynode.relation.schema import Column, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder, check_condition
 from mynode.sql.binding.domains import checked_value, with_attribute_rules
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
@@ -76,6 +77,8 @@ def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
         for check in sorted(table.checks, key=lambda check: check.name):
             condition = bind_check(parse_stored_expression(check.condition), table, columns, ids)
             checks.append(plan.CheckRule(check.name, condition))
+    if table.partition is not None:
+        checks.append(partitions.within_bounds(table, columns))
     return plan.RowRules(table, columns, tuple(generated), tuple(checks))
 
 

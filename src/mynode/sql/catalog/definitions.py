@@ -88,6 +88,7 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
         return keys[column - 1] if 0 < column <= len(keys) else ""
     unique = "UNIQUE " if isinstance(index, PrimaryKey) or index.is_unique or index.deferrable else ""
     name = shown(table.key) if pretty else f"{quoted(table.schema)}.{quoted(table.name)}"
+    name = name if table.partitioning is None else f"ONLY {name}"
     columns = index_columns(table, index, pretty=pretty)
     text = f"CREATE {unique}INDEX {quoted(index.name)} ON {name} USING {method_of(index)} ({columns})"
     if isinstance(index, Index) and index.included:

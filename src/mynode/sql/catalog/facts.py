@@ -18,7 +18,7 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import partitions, routines
 from mynode.sql.binding.privileges import database_named
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
@@ -191,12 +191,26 @@ class CatalogFacts:
 
     def expression(self, text: str, table: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(table)
+        if text == "DEFAULT" or text.startswith("FOR VALUES "):
+            return self.about_partition("bound", table) or text
         if relation is not None:
             return stored_text(text, relation.of if isinstance(relation.of, Table) else None, pretty=pretty)
         for _, domain, check in domain_checks(self._objects).values() if not table else ():
             if check.condition == text:
                 return check_condition_text(check, domain, pretty=pretty)
         return None if table else stored_text(text, None, pretty=pretty)
+
+    def about_partition(self, what: str, oid: int) -> str | None:
+        return partitions.described(what, oid, self._objects) if self._objects.catalog.has_partitions else None
+
+    def partition_ancestors(self, oid: int) -> list[int]:
+        return partitions.ancestors(oid, self._objects) if self._objects.catalog.has_partitions else []
+
+    def partition_tree(self, oid: int) -> list[tuple[int, int | None, bool, int]]:
+        return partitions.tree(oid, self._objects) if self._objects.catalog.has_partitions else []
+
+    def partition_hash(self, oid: int, key: Row) -> int:
+        return partitions.hashed(oid, key, self._objects)
 
     def view_definition(self, oid: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(oid)

@@ -20,7 +20,7 @@ from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
 from mynode.relation.roles import identity
 from mynode.sql import plan
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import partitions, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
@@ -102,7 +102,11 @@ def _settings(name: str, objects: CatalogObjects) -> Hashable:
 
 def system_rows(name: str, objects: CatalogObjects) -> Sequence[Row]:
     """All rows of a system table."""
-    return objects.kept(name, lambda: list(_computed(name, objects)), _settings(name, objects))
+    return objects.kept(name, lambda: _listed(name, _computed(name, objects), objects), _settings(name, objects))
+
+
+def _listed(name: str, rows: Iterable[Row], objects: CatalogObjects) -> list[Row]:
+    return list(partitions.amended(name, rows, objects) if objects.catalog.has_partitions else rows)
 
 
 def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
@@ -113,7 +117,7 @@ def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObje
         if relation is None:
             return ()
         rows = completed(name, filling.columns, filling.of_relation(relation))
-        return objects.kept((name, ordinal, value), lambda: list(rows))
+        return objects.kept((name, ordinal, value), lambda: _listed(name, rows, objects))
 
     def by_value() -> dict[Value, list[Row]]:
         found: defaultdict[Value, list[Row]] = defaultdict(list)
@@ -150,6 +154,8 @@ def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
     for each in (filling, routines.FILLINGS.get(name) if objects.catalog.routines else None):
         if each is not None:
             yield from completed(name, each.columns, each.rows(objects))
+    if objects.catalog.has_partitions and (each := partitions.FILLINGS.get(name)) is not None:
+        yield from completed(name, each.columns, each.rows(objects))
 
 
 def completed(name: str, columns: str, rows: Iterable[Row]) -> Iterator[Row]:

@@ -316,6 +316,7 @@ class _QueryPrinter(ExpressionPrinter):
             key = self._relations.get(id(reference))
             name = reference.table.name if key is None else name_of(key)
             text = quote_identifier(name) if key is None else visible_relation(key, is_hidden=name in self._common)
+            text = "ONLY " * reference.table.only + text
             if alias == name and reference.alias is None and not lists_columns:
                 return text
         elif isinstance(reference, ast.DerivedTable):

@@ -29,13 +29,13 @@ from mynode.relation.catalog import (
 )
 from mynode.relation.index_build import IndexTooBigError, create_index
 from mynode.relation.names import RelationKey
-from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
+from mynode.sql.execution.deferral import reference_of
 from mynode.sql.execution.row_checks import completed
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.sql.functions.function import Function
@@ -179,7 +179,7 @@ def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alterati
     references = []
     for foreign_key in after.foreign_keys:
         parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
-        references.append(Reference(foreign_key, rows, parent))
+        references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
     for _, record in transaction.scan(rows.low, rows.high):
         pause_if_due()
         row = rows.decode(record)

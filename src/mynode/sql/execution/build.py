@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import Final, assert_never
 
 from mynode.base.pausing import with_pauses
-from mynode.relation.catalog import relation_keys
+from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
 from mynode.relation.records import scan_decoder
@@ -23,7 +23,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import inverted, routines
+from mynode.sql.binding.late import inverted, partitions, routines
 from mynode.sql.execution import (
     alter_table,
     changes,
@@ -86,6 +86,7 @@ from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYP
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
 """Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
 _MANY_OPERATORS: Final = 100
+_NO_PARTITIONS: Final = Catalog(0, {})
 _NO_ROW_COUNT: Final = Constant(None, BIGINT)
 _COUNTED: Final = Constant(True, BOOLEAN)
 
@@ -95,6 +96,9 @@ index_expressions.install()
 class Builder:
     """Builds the operators of one plan.
 
+    Args:
+        catalog: the plan's catalog, if it has partitions. Other plans do not keep theirs alive.
+
     Attributes:
         tables: access to the rows of each table that the plan uses, by name.
         uses_routines: whether the plan calls user-defined functions or fires triggers.
@@ -102,10 +106,10 @@ class Builder:
 
     __slots__ = (
         *("_among_changes", "_built", "_calls_writers", "_in_merge", "_is_deep", "_keeps_rows", "_measures"),
-        *("tables", "uses_routines"),
+        *("_partitioned", "tables", "uses_routines"),
     )
 
-    def __init__(self, tables: Iterable[Table], called: Sequence[Routine] = ()) -> None:
+    def __init__(self, tables: Iterable[Table], called: Sequence[Routine] = (), catalog: Catalog | None = None) -> None:
         self.uses_routines = bool(called)
         self._calls_writers = any(routine.volatility == "v" for routine in called)
         self.tables = {table.key: TableRows(table) for table in tables}
@@ -114,6 +118,7 @@ class Builder:
         self._is_deep = False
         self._keeps_rows = False
         self._measures = False
+        self._partitioned = catalog or _NO_PARTITIONS
 
     def statement(self, node: plan.Plan) -> Execute:
         """The function that executes the statement."""
@@ -129,6 +134,8 @@ class Builder:
     def _statement(self, node: plan.Plan) -> Execute:
         if isinstance(node, plan.CatalogChange):
             return schema_changes.change_catalog(node)
+        if isinstance(node, plan.ChangePlan) and node.table.partitioning is not None:
+            return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
         match node:
@@ -208,6 +215,14 @@ class Builder:
         )
         return _looking_back(node, execute)
 
+    def _routed(self, node: plan.ChangePlan) -> Execute:
+        """A change of a partitioned table."""
+        self.uses_routines |= any(rows.table.triggers for rows in self.tables.values())
+        update = node.on_conflict.update if isinstance(node, plan.Insert) and node.on_conflict else None
+        source = self._source(node) if isinstance(node, plan.Insert) else self._changed(node)
+        new_rows = None if update is None else self._per_row(update.values, update.columns)
+        return _looking_back(node, partitions.change(node, self._partitioned, source, self._returning(node), new_rows))
+
     def _step(self, node: plan.Select | plan.ChangePlan) -> Step:
         return id(node), self._statement(node)
 
@@ -231,6 +246,8 @@ class Builder:
                 if any(foreign_key.table == node.table.key for foreign_key in node.table.foreign_keys):
                     return None
                 target, compute = self._target(node), Compiler().row_for_each(values)
+                if node.table.partitioning is not None:
+                    return partitions.insert_all(node, self._partitioned, compute)
                 return lambda rows: changes.insert(
                     target, lambda context: (compute(batch, context) for batch in in_batches(rows)), None
                 )
@@ -247,8 +264,11 @@ class Builder:
         return Compiler(columns).rows(per_row.condition, per_row.values)
 
     def _target(self, node: plan.Insert | plan.Update) -> changes.Target:
-        rows = self.tables[node.table.key]
-        return changes.Target(rows, row_check(node.rules), self._foreign_keys(node.foreign_keys))
+        return self.target(node.rules, node.foreign_keys)
+
+    def target(self, rules: plan.RowRules, foreign_keys: plan.ForeignKeys | None) -> changes.Target:
+        """One of the plan's tables, ready to be written under these rules."""
+        return changes.Target(self.tables[rules.table.key], row_check(rules), self._foreign_keys(foreign_keys))
 
     def _foreign_keys(self, foreign_keys: plan.ForeignKeys | None) -> ForeignKeys | None:
         if foreign_keys is None:
@@ -259,7 +279,7 @@ class Builder:
             )
             for table in foreign_keys.cascaded
         }
-        return ForeignKeys(self.tables, cascaded)
+        return ForeignKeys(self.tables, cascaded, self._partitioned)
 
     def _changed(self, node: plan.Update | plan.Delete) -> Batches:
         rows = self._source(node, len(node.table.columns))
@@ -293,7 +313,7 @@ class Builder:
         """A fast path for one row by its key, perhaps with a filter and a projection; None for other queries."""
         match node:
             case plan.Scan(path=path, access=plan.KeyPoints((key,), ())) if path is not None and not self._measures:
-                if path.is_unique and len(key) == len(path.columns) and not node.bare:
+                if path.is_unique and len(key) == len(path.columns) and not node.bare and node.partitions is None:
                     values = Compiler().value_rows((key,))
                     return row_at(self.tables[node.table.key], path, values, _given(node))
             case plan.Filter() | plan.Project():
@@ -402,7 +422,14 @@ class Builder:
         row_key = Compiler(node.columns).keys(tuple(map(ColumnValue, node.columns))) if node.distinct else None
         return recursive(left, right, node.last.id, row_key)
 
+    def _of_partition(self, node: plan.QueryNode, table: Table) -> Batches:
+        builder = Builder((table,))
+        builder._measures = self._measures
+        return builder.query(node)
+
     def _scan(self, node: plan.Scan) -> Batches:
+        if node.partitions is not None:
+            return node.partitions.operator(self._of_partition)
         rows, path = self.tables[node.table.key], node.path
         if node.bare:
             rows = rows.without_values()
@@ -639,6 +666,8 @@ def _reads_at_once(node: plan.QueryNode) -> bool:
             return _reads_at_once(node.input)
         case plan.Scan(path=path, search=search) if search is not None or (path is not None and not path.is_primary):
             return False  # each row is read when the scan reaches its index entry
+        case plan.Scan(partitions=scans) if scans is not None:
+            return False
         case plan.Scan(access=plan.KeyPoints(keys)):
             return len(keys) == 1
         case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():

@@ -28,6 +28,7 @@ from mynode.relation.references import Reference
 from mynode.relation.routines import Trigger
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ForeignKey, Index, Table
+from mynode.sql.binding.late import partitions
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.values.types import Row
 
@@ -123,7 +124,9 @@ class Deferral:
                 for values in with_pauses(noted):
                     entries.check(transaction, values)
             else:
-                reference = Reference(constraint, TableRows(table), TableRows(catalog.tables[constraint.table]))
+                reference = reference_of(
+                    constraint, TableRows(table), TableRows(catalog.tables[constraint.table]), catalog
+                )
                 for values in with_pauses(noted):
                     _check_reference(transaction, reference, values)
             del self._notes[key, constraint]
@@ -154,6 +157,13 @@ class Deferral:
 def _constraints(table: Table) -> list[ForeignKey | Index | Trigger]:
     others: tuple[Index | Trigger, ...] = (*table.indexes, *table.triggers)
     return [*table.foreign_keys, *(each for each in others if each.is_constraint)]
+
+
+def reference_of(foreign_key: ForeignKey, child: TableRows, parent: TableRows, catalog: Catalog) -> Reference:
+    """A foreign key with the tables at both ends, which can belong to trees of partitions."""
+    if child.table.partition is None and parent.table.partitioning is None:
+        return Reference(foreign_key, child, parent)
+    return partitions.TreeReference(foreign_key, child, parent, catalog)
 
 
 def _check_reference(transaction: Transaction, reference: Reference, values: Row) -> None:

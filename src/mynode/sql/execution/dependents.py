@@ -20,7 +20,7 @@ from typing import TypeAlias
 
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, change_view, discard, drop_relation, put_schema, put_table
-from mynode.relation.schema import Column, Table, View
+from mynode.relation.schema import Column, Partitioning, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (
     Change,
@@ -130,6 +130,8 @@ def drop_definitions(transaction: Transaction, broken: list[Definition], what: s
     """
     if any(isinstance(each.part, Column) and each.part.generated for each in broken):
         raise still_needed(what, details, "Drop the generated column first.")
+    if any(isinstance(each.part, Partitioning) for each in broken):
+        raise still_needed(what, details, "Drop the partitioned table first.")
     views = [each.owner.key for each in broken if isinstance(each.owner, View)]
     views += [view.key for view in Catalog.load(transaction).views_on(views)]
     for key in views:

@@ -13,7 +13,7 @@ For example, `order` refers to `customer` with ON DELETE CASCADE, and `item` ref
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
@@ -21,12 +21,14 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ReferentialAction
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import partitions, routines
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.deferral import reference_of
 from mynode.sql.execution.row_checks import RowCheck
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.values.compare import exact
@@ -55,18 +57,27 @@ class ForeignKeys:
 
     __slots__ = ("cascaded", "incoming", "outgoing")
 
-    def __init__(self, tables: Mapping[RelationKey, TableRows], cascaded: Mapping[int, CascadedTable]) -> None:
+    def __init__(
+        self, tables: Mapping[RelationKey, TableRows], cascaded: Mapping[int, CascadedTable], catalog: Catalog
+    ) -> None:
         self.cascaded = cascaded
         self.outgoing: dict[int, list[Reference]] = {}
         self.incoming: dict[int, list[Reference]] = {}
         for child in tables.values():
             for foreign_key in child.table.foreign_keys:
                 parent = tables.get(foreign_key.table)
-                if parent is not None:
-                    reference = Reference(foreign_key, child, parent)
-                    for references, rows in ((self.outgoing, child), (self.incoming, parent)):
-                        if not rows.table.ignores_references:
-                            references.setdefault(rows.table.id, []).append(reference)
+                if parent is None or child.table.partitioning is not None:
+                    continue
+                reference = reference_of(foreign_key, child, parent, catalog)
+                if not child.table.ignores_references:
+                    self.outgoing.setdefault(child.table.id, []).append(reference)
+                for each in (
+                    partitions.referenced_leaves(reference, tables, catalog)
+                    if parent.table.partitioning
+                    else (reference,)
+                ):
+                    if not each.parent.table.ignores_references:
+                        self.incoming.setdefault(each.parent.table.id, []).append(each)
 
     def begin(self, context: ExecutionContext) -> Consequences:
         """Start tracking the changes of a new execution."""
@@ -113,6 +124,13 @@ class Consequences:
             if values is not None:
                 self._moved(reference, values, None)
 
+    def left(self, table_id: int, old: Row, new: Row, above: Container[RelationKey]) -> None:
+        """Note that a row went to another partition. It is still in the tables `above`, and gone from the others."""
+        for reference in self._foreign_keys.incoming.get(table_id, ()):
+            if (values := reference.of_parent(old)) is not None:
+                new_key = tuple([new[ordinal] for ordinal in reference.parent_columns])
+                self._moved(reference, values, new_key if reference.foreign_key.table in above else None)
+
     def _moved(self, reference: Reference, before: Row, after: Row | None) -> None:
         """Note that other rows may still refer to the old values. All changes of one reference are handled together."""
         self._waiting.setdefault(reference, {})[before] = after
@@ -152,7 +170,8 @@ class Consequences:
     def _deferred(self, reference: Reference, missing: Iterable[Row]) -> bool:
         """Whether the foreign key is deferred. If so, the missing parents are noted, to be checked at COMMIT."""
         deferral = self._context.deferral
-        is_to_itself = reference.child.table.id == reference.parent.table.id
+        child, parent = reference.child.table, reference.parent.table
+        is_to_itself = child.id == parent.id or bool(child.partition and parent.partitioning)
         if deferral is None or not (
             deferral.is_deferred(reference.foreign_key) or (deferral.is_copying and is_to_itself)
         ):
@@ -186,6 +205,8 @@ class Consequences:
         for key, row in children:
             pause_if_due()
             changes.append((key, row, self._new_row(reference, action, moves, table, row)))
+        if table.rows.table.partition is not None:
+            changes = partitions.move_cascaded(self._context, reference, changes)
         if table.rows.table.triggers:
             routines.cascade(self._context, self, table, reference, changes)
         else:
@@ -241,11 +262,10 @@ class Consequences:
     def _refuse(self, reference: Reference, moves: Mapping[Row, object]) -> None:
         """Raises `ForeignKeyViolationError` if a row still refers to one of these values."""
         for _, row in reference.children(self._transaction, moves):
-            parent, child = reference.parent.table.name, reference.child.table.name
+            parent, (name, child) = reference.parent.table.name, reference.names
             shown = reference.shown_parent(reference.of_child(row) or ())
             raise ForeignKeyViolationError(
-                f'update or delete on table "{parent}" violates foreign key constraint '
-                f'"{reference.foreign_key.name}" on table "{child}"',
+                f'update or delete on table "{parent}" violates foreign key constraint "{name}" on table "{child}"',
                 detail=f'Key {shown} is still referenced from table "{child}".',
                 subject=reference.subject,
             )

@@ -38,7 +38,7 @@ from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Check, ForeignKey, Index, Sequence, UserType, View
+from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Sequence, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.alter_table import alter_table
@@ -81,7 +81,7 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
     parts: tuple[object, ...] = ()
     match node:
         case plan.CreateTable(table):
-            parts = table.indexes
+            parts = (*table.indexes, table.partitioning)
         case plan.CreateIndex(_, part) | plan.CreateView(part):
             parts = (part,)
         case plan.Move():
@@ -98,6 +98,8 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
                 yield f"an index USING {method}"
             case Check(not_valid=True) | ForeignKey(not_valid=True):
                 yield "NOT VALID"
+            case Partitioning():
+                yield "a partitioned table"
             case View(options=(_, *_)):
                 yield "a view with options"
 

@@ -80,6 +80,21 @@ class CatalogFacts(Protocol):
     def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
         """The result of `pg_get_<what>` for a user-defined function or a trigger."""
 
+    def name_of(self, kind: SqlType, oid: int) -> str | None:
+        """The name of an object, as a value of `regclass` or a similar type shows it."""
+
+    def about_partition(self, what: str, oid: int) -> str | None:
+        """The `key`, the `bound` or the `constraint` of a table as SQL."""
+
+    def partition_ancestors(self, oid: int) -> list[int]:
+        """A table or index of a tree of partitions, and those above it."""
+
+    def partition_tree(self, oid: int) -> list[tuple[int, int | None, bool, int]]:
+        """The same and those below it, each with its parent, whether it is a leaf, and its level."""
+
+    def partition_hash(self, oid: int, key: Row) -> int:
+        """The hash of a partition key of this table. Raises `InvalidParameterValueError`."""
+
     def is_visible_function(self, oid: int) -> bool:
         """Whether a call without a schema can reach the function."""
 
@@ -367,7 +382,7 @@ CATALOG: Final = (
     ),
     *(
         Function(f"pg_get_{what}", (OID,), TEXT, _nothing, nullable=True)
-        for what in ("partkeydef", "statisticsobjdef", "statisticsobjdef_columns")
+        for what in ("statisticsobjdef", "statisticsobjdef_columns")
     ),
     *(
         _asking(f"pg_get_{what}", (OID,), TEXT, _about_function(what))
@@ -402,7 +417,6 @@ CATALOG: Final = (
         takes_context=True,
     ),
     returning("pg_options_to_table", (TEXT_ARRAY,), (("option_name", TEXT), ("option_value", TEXT)), _options),
-    returning("pg_partition_ancestors", (OID,), (("relid", OID),), lambda _: ()),
     Function("pg_relation_is_publishable", (OID,), BOOLEAN, _yes),
     Function("pg_encoding_to_char", (INTEGER,), NAME, lambda number: _ENCODING if number == _ENCODING_NUMBER else ""),
     Function("pg_char_to_encoding", (TEXT,), INTEGER, lambda name: _ENCODING_NUMBER if name == _ENCODING else -1),

@@ -60,6 +60,7 @@ from mynode.sql.functions.numeric import NUMERICS
 from mynode.sql.functions.object_names import OBJECT_NAMES
 from mynode.sql.functions.operator_names import operators_by_name
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
+from mynode.sql.functions.partitions import PARTITIONS
 from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.functions.regular_expressions import REGULAR_EXPRESSIONS
 from mynode.sql.functions.sequences import SEQUENCES
@@ -121,6 +122,7 @@ FUNCTIONS: Final = (
     *PATTERNS,
     *REGULAR_EXPRESSIONS,
     *CATALOG,
+    *PARTITIONS,
     *SEQUENCES,
     *SERIES,
     *SLEEPING,

@@ -39,6 +39,8 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.CatalogRows(columns=columns):
             return replace(node, unused=frozenset(at for at, column in enumerate(columns) if column not in wanted))
         case plan.Scan():
+            if node.table.partitioning is not None and node.key not in wanted:  # It is there for `tableoid`.
+                node = replace(node, key=None)
             if node.key is not None:
                 return node
             unused = frozenset(ordinal for ordinal, column in enumerate(node.columns) if column not in wanted)

@@ -311,6 +311,9 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
             return _Shown(f"Catalog Lookup on {node.name}", (f"Index Cond: ({column.name} = {describe(value)})",))
         case plan.CatalogRows():
             return _Shown(f"Catalog Scan on {node.name}")
+        case plan.Scan(partitions=partitions) if partitions is not None:
+            title = f"{'Merge ' * node.is_ordered}Append on {node.table.name}"
+            return _Shown(title, inputs=tuple(_shown(each, measures) for each in partitions.plans()))
         case plan.Scan():
             return _scan(node)
         case plan.Filter(kept=True):

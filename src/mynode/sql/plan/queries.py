@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.relation.paths import AccessPath
@@ -169,6 +169,16 @@ class FunctionRows(Frozen):
     is_numbered: bool = False
 
 
+class PartitionScans(Protocol):
+    """How the `Scan` of a partitioned table reads its partitions; see `mynode.sql.partitions.scan`."""
+
+    def plans(self) -> list[QueryNode]:
+        """The plans of the partitions that an execution may read."""
+
+    def operator(self, build: Callable[[QueryNode, Table], Any]) -> Callable[..., Any]:
+        """The operator of the scan (`execution.context.Batches`). `build` makes that of a partition's plan."""
+
+
 @dataclass(frozen=True, slots=True)
 class Scan:
     """Rows of a table, with all its columns.
@@ -187,6 +197,7 @@ class Scan:
         unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
         computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
         search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
+        partitions: reads the rows of a partitioned table. It is set after the optimizer.
     """
 
     table: Table
@@ -203,6 +214,7 @@ class Scan:
     unused: frozenset[int] = field(default=frozenset(), compare=False)
     computed: tuple[ComputedPath, ...] = field(default=(), compare=False)
     search: IndexSearch | None = None
+    partitions: PartitionScans | None = field(default=None, compare=False)
 
     @property
     def columns(self) -> tuple[PlanColumn, ...]:

@@ -99,10 +99,12 @@ class OnConflict(Frozen):
     Attributes:
         constraints: the names of the constraints to which it applies.
         update: None for DO NOTHING.
+        written: the clause, from which a partition finds its own constraints.
     """
 
     constraints: tuple[str, ...]
     update: ConflictUpdate | None
+    written: ast.OnConflict
 
 
 class Insert(Frozen):

@@ -9,6 +9,7 @@ UPDATE t SET a = a + 1 WHERE b = 2      Update(t)
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
@@ -28,12 +29,13 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, is_nullable
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, is_nullable
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
-from mynode.sql.planning.from_clause import side_by_side
+from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
 from mynode.sql.syntax import ast
@@ -110,8 +112,12 @@ class ChangePlanner:
             self._tables.need(SELECT, table)
         name = statement.table.alias or table.name
         columns = self._ids.of_table(table, name)
-        returning = self._returning(statement.returning, Scope((_source(statement.table, table, columns),)), columns)
+        keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
+        scope = Scope((_source(statement.table, table, columns, *keys),))
+        returning = self._returning(statement.returning, scope, (*columns, *keys))
         rows = self._inserted_rows(table, columns, statement)
+        if keys:  # The key is known when the row has found its partition.
+            rows = plan.Project(rows, (*map(ColumnValue, columns), Constant(None, TEXT)), (*columns, *keys))
         on_conflict = None if statement.on_conflict is None else self._on_conflict(table, name, statement.on_conflict)
         foreign_keys = references.of_insert(table, self._tables, self._ids)
         if statement.on_conflict is not None and statement.on_conflict.update is not None:
@@ -181,7 +187,7 @@ class ChangePlanner:
     def _on_conflict(self, table: Table, name: str, clause: ast.OnConflict) -> plan.OnConflict:
         names = arbiters(table, clause)
         if clause.update is None:
-            return plan.OnConflict(names, None)
+            return plan.OnConflict(names, None, clause)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
         scope = side_by_side(
             Scope((Source(name, present),)), Scope((Source("excluded", excluded),)), clause.update.position
@@ -194,7 +200,7 @@ class ChangePlanner:
         condition = None if where is None else (binder.condition(where, "WHERE"), binder.take_pending())
         columns = (*present, *excluded)
         new_rows = per_row(columns, condition, (values, pending), self._ids)
-        return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)))
+        return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)), clause)
 
     # --- UPDATE and DELETE --------------------------------------------------------------------------------------------
 
@@ -221,7 +227,7 @@ class ChangePlanner:
         rows = with_subqueries(changed.node, binder.take_pending())
         new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
         scope = side_by_side(
-            Scope((_source(statement.table, table, new_columns),)), changed.sources, statement.position
+            Scope((_source(statement.table, table, new_columns, passed[0]),)), changed.sources, statement.position
         )
         returning = self._returning(statement.returning, scope, new_rows.columns)
         key_columns = table.primary_key.columns if table.primary_key else ()
@@ -320,8 +326,12 @@ class ChangePlanner:
         name = named.alias or table.name
         columns = self._ids.of_table(table, name)
         scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False))
-        node = scan if table.id != NO_ID else routines.rows_of_view(scan, self._tables, self._queries)
-        scope, others = Scope((_source(named, table, columns),)), Scope()
+        node = (
+            named_rows(scan, named.table)
+            if table.id != NO_ID
+            else routines.rows_of_view(scan, self._tables, self._queries)
+        )
+        scope, others = Scope((_source(named, table, columns, scan.key),)), Scope()
         if sources:
             rows = self._queries.rows(sources)
             others = rows.scope
@@ -377,11 +387,14 @@ def _assigned_names(assignments: Sequence[ast.Assignment | ast.RowAssignment]) -
                 yield from columns
 
 
-def _source(named: ast.NamedTable, table: Table, columns: tuple[PlanColumn, ...]) -> Source:
+def _source(
+    named: ast.NamedTable, table: Table, columns: tuple[PlanColumn, ...], key: PlanColumn | None = None
+) -> Source:
     """The changed table as a source for expressions."""
+    source = Source(table.name, columns, oid=table.id and FIRST_ID + table.id, marker=table.partitioning and key)
     if named.alias is not None:
-        return Source(named.alias, columns)
-    return Source(table.name, columns, qualified=qualified(table.schema, table.name))
+        return replace(source, name=named.alias)
+    return replace(source, qualified=qualified(table.schema, table.name))
 
 
 def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:

@@ -242,7 +242,11 @@ class FromPlanner:
         table = self._tables.find(reference.table)
         self._tables.need(SELECT, table)
         row_key = self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._locking else None
-        scan = plan.Scan(table, self._ids.of_table(table, name), row_key)
+        marker = None
+        if table.partitioning is not None:
+            marker = self._ids.column(ROW_KEY, BYTEA, nullable=True)
+            row_key = row_key and marker
+        scan = plan.Scan(table, self._ids.of_table(table, name), marker or row_key)
         bound = self._tables.bound(reference.table)
         if bound is None:
             columns = called(scan.table_columns, name, reference.columns)
@@ -254,7 +258,8 @@ class FromPlanner:
         if bound is not None and full_name is not None and reference.table.schema is not None:
             full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
         row = () if bound is None else _current_row(scan.table_columns, columns, reference)
-        return Rows(scan, Scope((Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, row=row),)))
+        source = Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, marker=marker, row=row)
+        return Rows(named_rows(scan, reference.table), Scope((source,)))
 
     def _query(self, query: plan.QueryNode, is_view: bool, name: str, reference: ast.NamedTable) -> Rows:
         """A view or a common table. Another view knows its columns as they were when that view was created."""
@@ -368,6 +373,11 @@ class FromPlanner:
             shared = Source(join.using_alias, called(merged, join.using_alias, ()))
             scope = side_by_side(scope, Scope((shared,)), join.position)
         return Rows(node, replace(scope, visible=visible))
+
+
+def named_rows(scan: plan.Scan, name: ast.TableName) -> plan.QueryNode:
+    """The rows that the name stands for. A partitioned table has none of its own, for ONLY."""
+    return plan.Filter(scan, Constant(False, BOOLEAN)) if name.only and scan.table.partitioning else scan
 
 
 def _current_row(

@@ -21,6 +21,7 @@ from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, TA
 from mynode.relation.roles import INSERT, SELECT, UPDATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope
 from mynode.sql.catalog.objects import FIRST_ID
@@ -152,4 +153,6 @@ def lock_tables(statement: ast.LockTable, tables: TableNames) -> plan.LockTables
         else:
             found += [each for key, each in tables.catalog.tables.items() if view in tables.catalog.views_on([key])]
         tables.need(privilege, view or found[-1])
+        if view is None and found[-1].partitioning is not None and not name.only:
+            found += partitions.with_partitions(found.pop(), tables)
     return plan.LockTables(tuple(found), modes | (NOWAIT if statement.is_nowait else 0))

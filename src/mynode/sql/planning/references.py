@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from mynode.relation.names import RelationKey
 from mynode.relation.schema import ForeignKey, ReferentialAction, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
@@ -30,12 +31,7 @@ def of_update(table: Table, assigned: Collection[int], tables: TableNames, ids: 
     """
     refers = any(ordinal in assigned for key in table.foreign_keys for ordinal in key.columns)
     names = {table.columns[ordinal].name for ordinal in assigned}
-    children = [tables.known(name) for name in table.referenced_by]
-    is_referred_to = any(
-        key.table == table.key and not names.isdisjoint(key.referenced)
-        for child in children
-        for key in child.foreign_keys
-    )
+    is_referred_to = any(not names.isdisjoint(key.referenced) for _, key in referring(table, tables))
     if not refers and not is_referred_to:
         return None
     return _reach(table, tables, ids)
@@ -43,7 +39,7 @@ def of_update(table: Table, assigned: Collection[int], tables: TableNames, ids: 
 
 def of_delete(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys | None:
     """The foreign keys to check for deleted rows; None if no table refers to this one."""
-    return _reach(table, tables, ids) if table.referenced_by else None
+    return _reach(table, tables, ids) if referring(table, tables) else None
 
 
 def _reach(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys:
@@ -52,21 +48,24 @@ def _reach(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys
     The statement then depends on these tables, and on all tables to which they refer.
     """
     changed = [table]
+    cascaded: dict[RelationKey, Table] = {}
     for parent in changed:  # the list grows during the loop
         for foreign_key in parent.foreign_keys:
             tables.known(foreign_key.table)
-        for name in parent.referenced_by:
-            child = tables.known(name)
-            if child not in changed and any(_changes(foreign_key, parent) for foreign_key in child.foreign_keys):
+        for child, foreign_key in referring(parent, tables):
+            if {foreign_key.on_delete, foreign_key.on_update} & _CHANGES_ROWS and child.key not in cascaded:
+                cascaded[child.key] = child
                 changed.append(child)
     return plan.ForeignKeys(
         tuple(
             plan.CascadedTable(row_rules(child, ids), tuple(default_of(column, ids) for column in child.columns))
-            for child in changed
-            if any(_changes(foreign_key, parent) for foreign_key in child.foreign_keys for parent in changed)
+            for child in cascaded.values()
         )
     )
 
 
-def _changes(foreign_key: ForeignKey, parent: Table) -> bool:
-    return foreign_key.table == parent.key and bool({foreign_key.on_delete, foreign_key.on_update} & _CHANGES_ROWS)
+def referring(table: Table, tables: TableNames) -> list[tuple[Table, ForeignKey]]:
+    """The foreign keys that refer to the table or, if it is a partition, to a table above it; each with its table."""
+    children = map(tables.known, table.referenced_by)
+    found = [(child, key) for child in children for key in child.foreign_keys if key.table == table.key]
+    return found if table.partition is None else found + referring(tables.known(table.partition.parent), tables)

@@ -17,7 +17,13 @@ from mynode.sql.routines.data_types import TypeOf, WrittenType
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
-from mynode.sql.syntax.parser.names import parse_cascade, parse_column, parse_table, parse_type, skip_only
+from mynode.sql.syntax.parser.names import (
+    parse_cascade,
+    parse_column,
+    parse_relation,
+    parse_table,
+    parse_type,
+)
 from mynode.sql.syntax.parser.queries import parse_query
 from mynode.sql.syntax.parser.roles import parse_role
 from mynode.sql.syntax.parser.settings import parse_defaults
@@ -607,8 +613,7 @@ def _change_trigger(cursor: Cursor, word: str, if_exists: bool) -> ChangeTrigger
 def _enable_triggers(cursor: Cursor) -> ChangeTriggers:
     """`[IF EXISTS] table {DISABLE | ENABLE [ALWAYS | REPLICA]} TRIGGER {name | ALL | USER}, ...` after ALTER TABLE."""
     if_exists = cursor.accept_words("IF", "EXISTS")
-    skip_only(cursor)
-    table = parse_table(cursor)
+    table = parse_relation(cursor)
 
     are_off: list[bool] = []
 

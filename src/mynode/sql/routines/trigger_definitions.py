@@ -19,6 +19,7 @@ from mynode.relation.catalog import new_id, put_object
 from mynode.relation.roles import EXECUTE, OWNERSHIP, USAGE
 from mynode.relation.routines import Trigger
 from mynode.relation.schema import NO_ID, Table, View
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.context import ExecutionContext
@@ -42,7 +43,7 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
     if not isinstance(statement, syntax.CreateTrigger) and statement.if_exists and not tables.has(name):
         tables.skip(f'relation "{name}" does not exist')
         return tag
-    relation = tables.view(name) or tables.find(name)
+    before = relation = tables.view(name) or tables.find(name)
     tables.need(_MAY_ADD_TRIGGERS if is_new else OWNERSHIP, relation)
     check_needs(tables)
     triggers = {trigger.name: trigger for trigger in relation.triggers}
@@ -68,6 +69,8 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
                     triggers[each] = replace(triggers[each], **fields)
     in_order = tuple(sorted(triggers.values(), key=lambda trigger: trigger.name))
     put_object(context.transaction, replace(relation, triggers=in_order))
+    if isinstance(before, Table) and (before.partitioning or before.partition) and not name.only:
+        partitions.follow_triggers(before, context)
     return tag
 
 

@@ -15,6 +15,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.views import with_options
@@ -53,6 +54,8 @@ def alter_relation(statement: ast.AlterRelation, tables: TableNames) -> plan.Mov
             return plan.Move(tag, (found,), (_with_column_name(found, action),))
         case View(), ast.SetViewOptions():
             return plan.Move(tag, (found,), (with_options(found, action.options),))
+        case Table(), ast.AttachPartition():
+            partitions.check_index_attachment(found, name.name, action, tables)
         case Table(), ast.RenameTable():
             return plan.Move(tag, (found,), (_with_index_name(found, name.name, action.new_name, tables),))
     return plan.Move(tag, (), ())

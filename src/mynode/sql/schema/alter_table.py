@@ -35,6 +35,7 @@ from mynode.relation.schema import (
     View,
 )
 from mynode.sql import plan
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
@@ -178,6 +179,8 @@ class _Alteration:
                 yield replace(sequence, comment=known.comment, owner=known.owner, grants=known.grants)
 
     def apply(self, action: ast.TableAlteration) -> None:
+        if self._table.partitioning is not None and isinstance(action, ast.DropColumn | ast.SetType):
+            partitions.check_not_in_key(self._table, action)
         match action:
             case ast.AddColumn():
                 self._add_column(action)
@@ -205,6 +208,8 @@ class _Alteration:
                 self._rename_column(action)
             case ast.RenameConstraint():
                 self._rename_constraint(action)
+            case ast.AttachPartition() | ast.DetachPartition():
+                partitions.check_attachment(action, self._table, self._tables)
             case ast.RenameTable() | ast.SetSchema():
                 unreachable("SET SCHEMA cannot be combined with other actions")
             case _:

@@ -143,6 +143,8 @@ def change_expressions(table: Table, change: Callable[[str], str]) -> Table:
         columns=tuple(replace(column, generated=changed(column.generated)) for column in table.columns),
         checks=tuple(replace(check, condition=change(check.condition)) for check in table.checks),
         indexes=tuple(indexes),
+        partitioning=table.partitioning
+        and replace(table.partitioning, keys=tuple(map(change, table.partitioning.keys))),
     )
 
 

@@ -17,6 +17,7 @@ from mynode.sql.catalog.definitions import default_of
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.types import is_composite
 
 
 def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTable:
@@ -24,7 +25,7 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
     columns, constraints = list(statement.columns), list(statement.constraints)
     for like in reversed(statement.likes):
         source = _source(like, tables)
-        columns[like.ordinal : like.ordinal] = [_definition(column, like) for column in source.columns]
+        columns[like.ordinal : like.ordinal] = [definition_of(column, like) for column in source.columns]
         constraints += _constraints(source, like)
     return replace(statement, columns=tuple(columns), constraints=tuple(constraints))
 
@@ -57,7 +58,8 @@ def _source(like: ast.LikeTable, tables: TableNames) -> Table:
     return new_table(found.name, columns, None, found.schema)
 
 
-def _definition(column: Column, like: ast.LikeTable) -> ast.ColumnDefinition:
+def definition_of(column: Column, like: ast.LikeTable) -> ast.ColumnDefinition:
+    """The definition of a column like this one."""
     is_identity = column.identity not in (None, Identity.SERIAL) and "identity" in like.including
     return ast.ColumnDefinition(
         column.name,
@@ -76,7 +78,7 @@ def _type_name(column: Column) -> ast.TypeName:
     single, text = column.type.element or column.type, column.type.name
     if column.domain is not None:
         text = full_type_name(column.domain.oid, column.domain.name)
-    elif single.labels:
+    elif single.labels or is_composite(single):
         text = full_type_name(single.oid, single.name) + "[]" * (single is not column.type)
     cast = parse_stored_expression(f"NULL::{text}")
     return cast.type if isinstance(cast, ast.Cast) else unreachable(f"{text} is a type")

@@ -98,4 +98,5 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
             for foreign_key in relation.foreign_keys
         ),
         referenced_by=tuple(sorted(keys.get(child, child) for child in relation.referenced_by)),
+        partition=(of := relation.partition) and replace(of, parent=keys.get(of.parent, of.parent)),
     )

@@ -15,7 +15,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import partitions, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -202,6 +202,8 @@ class Planner:
         return replace(column, type=replace(column.type, name="text"))
 
     def _create_table(self, statement: ast.CreateTable) -> plan.CreateTable:
+        if statement.partition_of is not None:
+            statement = partitions.written_out(statement, self._tables)
         statement = like.written_out(statement, self._tables)
         statement = replace(statement, columns=tuple(map(self._without_search, statement.columns)))
         table = define_table(statement, self._schema_of(statement), self._ids)
@@ -210,6 +212,8 @@ class Planner:
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
         keys = foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
         table = replace(table, foreign_keys=keys, on_commit=statement.on_commit)
+        if statement.partition_by is not None:
+            table = partitions.with_key(table, statement.partition_by)
         return plan.CreateTable(like.completed(table, statement, self._tables), statement.if_not_exists)
 
     def _show_columns(self, name: ast.TableName) -> plan.Select:
@@ -229,6 +233,8 @@ class Planner:
             if table is not None:
                 self._tables.need(OWNERSHIP, table)
                 dropped[table.key] = table
+                if table.partitioning is not None:
+                    dropped |= {each.key: each for each in partitions.with_partitions(table, self._tables)}
             elif self._tables.view(name) is not None:
                 raise WrongObjectTypeError(
                     f'"{name.name}" is not a table', position=name.position, hint="Use DROP VIEW to remove a view."

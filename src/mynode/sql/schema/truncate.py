@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from mynode.base.sql_errors import FeatureNotSupportedError
-from mynode.relation.names import name_of
+from mynode.base.sql_errors import FeatureNotSupportedError, WrongObjectTypeError
+from mynode.relation.names import RelationKey
 from mynode.relation.roles import TRUNCATE
+from mynode.relation.schema import Table
 from mynode.sql import plan
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.plan.result import Notice
+from mynode.sql.planning.references import referring
 from mynode.sql.schema.sequences import owned_by
 from mynode.sql.syntax import ast
 
@@ -17,25 +20,35 @@ def plan_truncate(statement: ast.Truncate, tables: TableNames) -> plan.Truncate:
 
     Raises `FeatureNotSupportedError` if such a table is not listed and there is no CASCADE.
     """
-    truncated = {table.key: table for table in map(tables.find, statement.tables)}
-    waiting = list(truncated.values())
+    truncated: dict[RelationKey, Table] = {}
+
+    def add(table: Table) -> list[Table]:
+        tables.need(TRUNCATE, table)
+        added = [table] if table.partitioning is None else partitions.with_partitions(table, tables)
+        truncated.update((each.key, each) for each in added)
+        return added
+
+    waiting: list[Table] = []
+    for name in statement.tables:
+        table = tables.find(name)
+        if name.only and table.partitioning is not None:
+            raise WrongObjectTypeError(
+                "cannot truncate only a partitioned table", hint="Do not specify the ONLY keyword."
+            )
+        waiting += add(table)
     while waiting:
         table = waiting.pop()
-        for key in table.referenced_by:
-            if key in truncated:
+        for child, _ in referring(table, tables):
+            if child.key in truncated:
                 continue
-            name = name_of(key)
             if not statement.cascade:
                 raise FeatureNotSupportedError(
                     "cannot truncate a table referenced in a foreign key constraint",
-                    detail=f'Table "{name}" references "{table.name}".',
-                    hint=f'Truncate table "{name}" at the same time, or use TRUNCATE ... CASCADE.',
+                    detail=f'Table "{child.name}" references "{table.name}".',
+                    hint=f'Truncate table "{child.name}" at the same time, or use TRUNCATE ... CASCADE.',
                 )
-            truncated[key] = tables.known(key)
-            waiting.append(truncated[key])
-            tables.notices.append(Notice(f'truncate cascades to table "{name}"'))
-    for table in truncated.values():
-        tables.need(TRUNCATE, table)
+            waiting += add(child)
+            tables.notices.append(Notice(f'truncate cascades to table "{child.name}"'))
     restarts = owned_by(truncated, tables.catalog) if statement.restart_identity else ()
     return plan.Truncate(
         tuple(truncated.values()), tuple((argument, tuple(tables.catalog.users(argument))) for argument in restarts)

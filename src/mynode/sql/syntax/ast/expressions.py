@@ -23,12 +23,13 @@ class Identifier(Located):
 
 
 class TableName(Located):
-    """`[[database.]schema.]name`. Only the current database can be named."""
+    """`[[database.]schema.]name`. Only the current database can be named. `only`: without its partitions."""
 
     schema: str | None
     name: str
     position: int
     database: str | None = None
+    only: bool = False
 
     def __str__(self) -> str:
         return self.name if self.schema is None else f"{self.schema}.{self.name}"

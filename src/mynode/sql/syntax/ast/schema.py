@@ -227,6 +227,32 @@ class LikeTable(Located):
     position: int
 
 
+class PartitionBy(Located):
+    """`PARTITION BY strategy (columns)`. The strategy is `range`, `list` or `hash`."""
+
+    strategy: str
+    columns: tuple[IndexColumn, ...]
+    position: int
+
+
+class PartitionBound(Located):
+    """`FOR VALUES {IN (values) | FROM (values) TO (upper) | WITH (...)}`; or DEFAULT, which has no strategy."""
+
+    strategy: str | None
+    position: int
+    values: tuple[Expression, ...] = ()
+    upper: tuple[Expression, ...] = ()
+    modulus: int = 0
+    remainder: int = 0
+
+
+class PartitionOf(Frozen):
+    """`PARTITION OF parent bound`. The columns of such a table are only options for those of its parent."""
+
+    parent: TableName
+    bound: PartitionBound
+
+
 class CreateTable(Located):
     """`CREATE TABLE [IF NOT EXISTS] table (columns and constraints) [ON COMMIT ...]`. Both can be empty.
 
@@ -240,6 +266,8 @@ class CreateTable(Located):
     position: int
     on_commit: OnCommit | None = None
     likes: tuple[LikeTable, ...] = ()
+    partition_by: PartitionBy | None = None
+    partition_of: PartitionOf | None = None
 
 
 class DropTable(Located):
@@ -425,6 +453,22 @@ TypeAlteration: TypeAlias = (
     | ChangeAttributes
 )
 
+
+class AttachPartition(Located):
+    """`ATTACH PARTITION partition bound`, which is always the only action. An index has no bound."""
+
+    partition: TableName
+    bound: PartitionBound | None
+    position: int
+
+
+class DetachPartition(Located):
+    """`DETACH PARTITION partition`, which is always the only action."""
+
+    partition: TableName
+    position: int
+
+
 TableAlteration: TypeAlias = (
     AddColumn
     | DropColumn
@@ -441,6 +485,8 @@ TableAlteration: TypeAlias = (
     | RenameConstraint
     | RenameTable
     | SetSchema
+    | AttachPartition
+    | DetachPartition
 )
 
 
@@ -556,7 +602,7 @@ class AlterRelation(Located):
     kind: str
     name: TableName
     if_exists: bool
-    action: RenameTable | RenameColumn | SetSchema | SetViewOptions | None
+    action: RenameTable | RenameColumn | SetSchema | SetViewOptions | AttachPartition | None
     position: int
 
 

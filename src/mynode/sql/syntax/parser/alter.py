@@ -9,15 +9,17 @@ from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
+from mynode.sql.syntax.parser.indexes import parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_cascade,
     parse_collation,
     parse_column,
+    parse_relation,
     parse_table,
     parse_type,
-    skip_only,
     skip_storage_parameters,
 )
+from mynode.sql.syntax.parser.partitions import parse_attach, parse_detach
 from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines, refuse
 from mynode.sql.syntax.parser.roles import (
     ROLE_WORDS,
@@ -34,7 +36,6 @@ from mynode.sql.syntax.parser.tables import (
     parse_column_definition,
     parse_identity,
     parse_identity_kind,
-    parse_stored_expression,
     parse_table_constraint,
 )
 from mynode.sql.syntax.parser.types import parse_alter_type
@@ -76,8 +77,7 @@ def parse_alter(
     refuse(cursor, "CREATE")
     cursor.expect("TABLE")
     if_exists = cursor.accept_words("IF", "EXISTS")
-    skip_only(cursor)
-    table = parse_table(cursor)
+    table = parse_relation(cursor)
     alterations: list[ast.TableAlteration] = []
     if cursor.symbol == "RENAME":
         alterations.append(_parse_rename(cursor))
@@ -87,6 +87,10 @@ def parse_alter(
         return parse_owner(cursor, "TABLE", table, position, if_exists=if_exists)
     elif cursor.symbol == "SET" and cursor.following.value == "schema":
         alterations.append(_parse_set_schema(cursor))
+    elif cursor.token.value == "attach":
+        alterations.append(parse_attach(cursor, with_bound=True))
+    elif cursor.token.value == "detach":
+        alterations.append(parse_detach(cursor))
     else:
         alterations += _parse_alteration(cursor, table)
         while cursor.accept(","):
@@ -105,8 +109,8 @@ def _parse_alter_other(
         return ast.AlterRelation(kind.lower(), name, if_exists, _parse_relation_action(cursor, kind), position)
     if kind == "DATABASE" and cursor.symbol in ("SET", "RESET") and name.schema is None:
         return parse_defaults(cursor, kind, None, ast.Identifier(name.name, name.position), position)
-    if cursor.token.value == "attach":
-        raise cursor.unsupported(*REFUSED["PARTITION"])
+    if kind == "INDEX" and cursor.token.value == "attach":
+        return ast.AlterRelation(kind.lower(), name, if_exists, parse_attach(cursor, with_bound=False), position)
     if not at_owner(cursor):
         raise cursor.unsupported(f"this form of ALTER {kind} is")
     return parse_owner(cursor, kind, name, position, if_exists=if_exists)
@@ -183,8 +187,6 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
     if cursor.accept("ALTER"):
         cursor.accept("COLUMN")
         return [_parse_alter_column(cursor, position)]
-    if cursor.token.value in ("attach", "detach"):
-        raise cursor.unsupported(*REFUSED["PARTITION"])
     if cursor.token.value in ("inherit", "no"):
         raise cursor.unsupported(*REFUSED["INHERITS"])
     if cursor.token.value in _LATER_ACTIONS:

@@ -8,7 +8,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.databases import parse_create_database, parse_drop_database
 from mynode.sql.syntax.parser.indexes import parse_create_index
-from mynode.sql.syntax.parser.names import parse_cascade, parse_tables, skip_only
+from mynode.sql.syntax.parser.names import parse_cascade, parse_relations, parse_tables
 from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.roles import ROLE_WORDS, parse_create_role, parse_drop_role, parse_owned
 from mynode.sql.syntax.parser.schemas import parse_create_schema, parse_drop_schema
@@ -117,8 +117,7 @@ def parse_truncate(cursor: Cursor) -> ast.Truncate:
     """`TRUNCATE [TABLE] table, ... [RESTART IDENTITY | CONTINUE IDENTITY] [CASCADE | RESTRICT]`."""
     position = cursor.advance().position
     cursor.accept("TABLE")
-    skip_only(cursor)
-    tables = parse_tables(cursor)
+    tables = parse_relations(cursor)
     restart_identity = cursor.accept_words("RESTART", "IDENTITY")
     if not restart_identity:
         cursor.accept_words("CONTINUE", "IDENTITY")

@@ -7,11 +7,10 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.arrays import parse_subscripts
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import at_query, parse_expression
-from mynode.sql.syntax.parser.indexes import parse_index_columns
+from mynode.sql.syntax.parser.indexes import parse_index_columns, parse_stored_expression
 from mynode.sql.syntax.parser.names import parse_changed_table, parse_column, parse_columns, parse_table
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_insert_values, parse_query, parse_select_list
 from mynode.sql.syntax.parser.sources import parse_sources
-from mynode.sql.syntax.parser.tables import parse_stored_expression
 
 # --- INSERT ---------------------------------------------------------------------------------------------------------
 

@@ -12,12 +12,12 @@ from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_column,
+    parse_columns,
+    parse_relation,
     parse_table,
-    skip_only,
     skip_storage_parameters,
 )
 from mynode.sql.syntax.parser.order import parse_direction
-from mynode.sql.syntax.parser.tables import parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.tokens import IDENTIFIER
 
 _METHODS: Final = ("btree", "hash", "gin", "gist", "spgist", "brin")
@@ -40,8 +40,7 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
         token = cursor.name("an index name")
         name = ast.Identifier(token.value, token.position)
     cursor.expect("ON")
-    skip_only(cursor)
-    table = parse_table(cursor)
+    table = parse_relation(cursor)
     method = _parse_method(cursor) if cursor.accept("USING") else "btree"
     if unique and method != "btree":
         raise FeatureNotSupportedError(f'access method "{method}" does not support unique indexes', position=position)
@@ -93,3 +92,28 @@ def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:
     if operator_class is not None and cursor.symbol == "(":
         skip_storage_parameters(cursor, _CLASS_PARAMETERS)
     return ast.IndexColumn(value, *parse_direction(cursor), operator_class)
+
+
+def parse_stored_expression(cursor: Cursor) -> ast.StoredExpression:
+    """An expression that the schema stores with its text. It can have no parameters."""
+    position = cursor.token.position
+    with cursor.without_parameters():
+        expression = parse_expression(cursor)
+    return ast.StoredExpression(expression, cursor.text_since(position))
+
+
+def parse_included(cursor: Cursor) -> tuple[ast.Identifier, ...]:
+    """`[INCLUDE (column, ...)]`."""
+    if cursor.token.value != "include":
+        return ()
+    cursor.advance()
+    return parse_columns(cursor)
+
+
+def parse_nulls(cursor: Cursor) -> bool:
+    """`[NULLS [NOT] DISTINCT]`. Returns whether NULLs are equal."""
+    if not cursor.accept("NULLS"):
+        return False
+    are_equal = cursor.accept("NOT")
+    cursor.expect("DISTINCT")
+    return are_equal

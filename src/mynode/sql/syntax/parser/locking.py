@@ -7,7 +7,7 @@ from typing import Final
 from mynode.mvcc.locks import TABLE_MODES
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_column, parse_tables, skip_only
+from mynode.sql.syntax.parser.names import parse_column, parse_relations
 
 _MODE_WORDS: Final = tuple(f"{name} " for name in TABLE_MODES)
 
@@ -49,8 +49,7 @@ def parse_lock(cursor: Cursor) -> ast.LockTable:
     """`LOCK [TABLE] table, ... [IN mode MODE] [NOWAIT]`."""
     position = cursor.advance().position
     cursor.accept("TABLE")
-    skip_only(cursor)
-    tables = parse_tables(cursor)
+    tables = parse_relations(cursor)
     mode = "ACCESS EXCLUSIVE"
     if cursor.accept("IN"):
         mode = ""

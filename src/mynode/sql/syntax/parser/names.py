@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container
+from dataclasses import replace
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -60,10 +61,27 @@ def parse_table(cursor: Cursor) -> ast.TableName:
     return ast.TableName(second.value, cursor.word("a table name").value, first.position, first.value)
 
 
-def skip_only(cursor: Cursor) -> None:
-    """`[ONLY]` before a table. It excludes tables that inherit from it, which do not exist here."""
-    if cursor.symbol == "ONLY":
-        cursor.advance()
+def parse_relation(cursor: Cursor) -> ast.TableName:
+    """`ONLY table`, `ONLY (table)` or `table [*]`."""
+    if cursor.symbol != "ONLY":
+        table = parse_table(cursor)
+        if cursor.symbol == "*":
+            cursor.advance()
+        return table
+    cursor.advance()
+    is_enclosed = cursor.symbol == "(" and cursor.advance()
+    table = replace(parse_table(cursor), only=True)
+    if is_enclosed:
+        cursor.expect(")")
+    return table
+
+
+def parse_relations(cursor: Cursor) -> tuple[ast.TableName, ...]:
+    """`[ONLY] table, ...`."""
+    tables = [parse_relation(cursor)]
+    while cursor.accept(","):
+        tables.append(parse_relation(cursor))
+    return tuple(tables)
 
 
 def parse_tables(cursor: Cursor) -> tuple[ast.TableName, ...]:
@@ -127,8 +145,7 @@ def parse_alias(cursor: Cursor) -> str | None:
 
 def parse_changed_table(cursor: Cursor) -> ast.NamedTable:
     """`table [[AS] alias]` of an UPDATE or DELETE. SET is not an alias here."""
-    skip_only(cursor)
-    table = parse_table(cursor)
+    table = parse_relation(cursor)
     alias = None if cursor.symbol == "SET" else parse_alias(cursor)
     return ast.NamedTable(table, alias, (), table.position)
 

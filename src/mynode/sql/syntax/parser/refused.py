@@ -30,11 +30,7 @@ REFUSED: Final = {
     "CREATE POLICY": ("policies are", "Use a view WITH (security_barrier)."),
     "INHERITS": (
         "table inheritance is",
-        "Give each table all its columns, or use foreign keys.",
-    ),
-    "PARTITION": (
-        "partitions are",
-        "Use one table with an index on the column.",
+        "Use PARTITION BY, or give each table all its columns.",
     ),
     "CHECKPOINT": ("CHECKPOINT is", "Nodes write checkpoints automatically."),
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),

@@ -17,9 +17,9 @@ from mynode.sql.syntax.parser.names import (
     parse_alias,
     parse_column,
     parse_columns,
+    parse_relation,
     parse_table,
     parse_type,
-    skip_only,
 )
 from mynode.sql.syntax.tokens import IDENTIFIER, Token
 
@@ -204,12 +204,11 @@ def _parse_definitions(cursor: Cursor) -> tuple[tuple[ast.Identifier, ...], tupl
 
 
 def _parse_named_table(cursor: Cursor) -> ast.NamedTable | ast.FunctionTable:
-    skip_only(cursor)
     if cursor.symbol in FUNCTION_ONLY and cursor.following.symbol == "(":
         name = cursor.advance()
         call = _parse_call(cursor, ast.TableName(None, name.value, name.position))
         return _parse_function_table(cursor, [call], name.position)
-    table = parse_table(cursor)
+    table = parse_relation(cursor)
     if cursor.symbol == "(":
         return _parse_function_table(cursor, _one_for_each_array(_parse_call(cursor, table)), table.position)
     named = ast.NamedTable(table, *_parse_alias(cursor), table.position)

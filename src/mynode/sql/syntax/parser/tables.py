@@ -9,7 +9,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTableDefinit
 from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.expressions import parse_expression
+from mynode.sql.syntax.parser.indexes import parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_columns,
@@ -18,6 +18,7 @@ from mynode.sql.syntax.parser.names import (
     parse_type,
     skip_storage_parameters,
 )
+from mynode.sql.syntax.parser.partitions import parse_bound, parse_partition_by
 from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.sequences import parse_identity_options
 
@@ -53,18 +54,22 @@ def parse_create_table(
     columns: list[ast.ColumnDefinition] = []
     constraints: list[ast.TableConstraint] = []
     likes: list[ast.LikeTable] = []
-    refuse(cursor)  # PARTITION OF
-    cursor.expect("(")
-    if cursor.at_name() and cursor.following.symbol in (",", ")"):
-        names = parse_names(cursor)
-        if cursor.symbol not in ("AS", "ON"):
-            raise cursor.error("AS", hint="Columns need types, except in CREATE TABLE ... AS.")
-        return _parse_filled_table(cursor, table, if_not_exists, names, position)
-    if cursor.symbol != ")":
-        _parse_element(cursor, table, columns, constraints, likes)
-        while cursor.accept(","):
+    partition_of = None
+    if cursor.token.value == "partition":
+        partition_of = _parse_partition_of(cursor, table, columns, constraints)
+    else:
+        cursor.expect("(")
+        if cursor.at_name() and cursor.following.symbol in (",", ")"):
+            names = parse_names(cursor)
+            if cursor.symbol not in ("AS", "ON"):
+                raise cursor.error("AS", hint="Columns need types, except in CREATE TABLE ... AS.")
+            return _parse_filled_table(cursor, table, if_not_exists, names, position)
+        if cursor.symbol != ")":
             _parse_element(cursor, table, columns, constraints, likes)
-    cursor.expect(")")
+            while cursor.accept(","):
+                _parse_element(cursor, table, columns, constraints, likes)
+        cursor.expect(")")
+    partition_by = parse_partition_by(cursor)
     if cursor.symbol == "WITH":
         cursor.advance()
         skip_storage_parameters(cursor)
@@ -76,7 +81,36 @@ def parse_create_table(
     unsupported = _LATER_OPTIONS.get(cursor.token.value.upper())
     if unsupported is not None:
         raise cursor.unsupported(unsupported)
-    return ast.CreateTable(table, if_not_exists, tuple(columns), tuple(constraints), position, on_commit, tuple(likes))
+    return ast.CreateTable(
+        table,
+        if_not_exists,
+        tuple(columns),
+        tuple(constraints),
+        position,
+        on_commit,
+        tuple(likes),
+        partition_by,
+        partition_of,
+    )
+
+
+def _parse_partition_of(
+    cursor: Cursor, table: ast.TableName, columns: list[ast.ColumnDefinition], constraints: list[ast.TableConstraint]
+) -> ast.PartitionOf:
+    """`PARTITION OF parent [({column [WITH OPTIONS] [constraint ...] | constraint}, ...)] bound`."""
+    cursor.advance()
+    cursor.expect_word("OF")
+    parent = parse_table(cursor)
+    if cursor.accept("("):
+        while True:
+            if cursor.symbol in CONSTRAINT_STARTS:
+                constraints.append(parse_table_constraint(cursor))
+            else:
+                columns.append(parse_column_definition(cursor, table, constraints, has_type=False))
+            if not cursor.accept(","):
+                break
+        cursor.expect(")")
+    return ast.PartitionOf(parent, parse_bound(cursor))
 
 
 def _parse_on_commit(cursor: Cursor, table: ast.TableName) -> ast.OnCommit | None:
@@ -147,14 +181,6 @@ def _parse_like(cursor: Cursor, ordinal: int) -> ast.LikeTable:
         part = cursor.advance().value
         change(_PARTS if part == "all" else (part,))
     return ast.LikeTable(table, tuple(sorted(including)), ordinal, position)
-
-
-def parse_stored_expression(cursor: Cursor) -> ast.StoredExpression:
-    """An expression that the schema stores with its text. It can have no parameters."""
-    position = cursor.token.position
-    with cursor.without_parameters():
-        expression = parse_expression(cursor)
-    return ast.StoredExpression(expression, cursor.text_since(position))
 
 
 # --- constraints of a table -----------------------------------------------------------------------------------------
@@ -293,23 +319,6 @@ def _parse_primary_key(
     return ast.PrimaryKey(name, columns, position, included)
 
 
-def parse_included(cursor: Cursor) -> tuple[ast.Identifier, ...]:
-    """`[INCLUDE (column, ...)]`."""
-    if cursor.token.value != "include":
-        return ()
-    cursor.advance()
-    return parse_columns(cursor)
-
-
-def parse_nulls(cursor: Cursor) -> bool:
-    """`[NULLS [NOT] DISTINCT]`. Returns whether NULLs are equal."""
-    if not cursor.accept("NULLS"):
-        return False
-    are_equal = cursor.accept("NOT")
-    cursor.expect("DISTINCT")
-    return are_equal
-
-
 # --- columns --------------------------------------------------------------------------------------------------------
 
 
@@ -329,13 +338,18 @@ class _Column:
 
 
 def parse_column_definition(
-    cursor: Cursor, table: ast.TableName, constraints: list[ast.TableConstraint]
+    cursor: Cursor, table: ast.TableName, constraints: list[ast.TableConstraint], *, has_type: bool = True
 ) -> ast.ColumnDefinition:
     """`name type [constraint ...]`. Adds PRIMARY KEY, UNIQUE, CHECK and REFERENCES to the table's `constraints`."""
     name = cursor.name("a column name")
     column = _Column(ast.Identifier(name.value, name.position), f'for column "{name.value}" of table "{table.name}"')
-    is_search = cursor.token.value == "tsvector"  # CREATE TABLE makes it a TEXT; other statements refuse it.
-    type_name = ast.TypeName("tsvector", (), cursor.advance().position) if is_search else parse_type(cursor)
+    if has_type:
+        is_search = cursor.token.value == "tsvector"  # CREATE TABLE makes it a TEXT; other statements refuse it.
+        type_name = ast.TypeName("tsvector", (), cursor.advance().position) if is_search else parse_type(cursor)
+    else:
+        type_name = ast.TypeName("", (), name.position)
+        if cursor.accept("WITH"):
+            cursor.expect_word("OPTIONS")
     while _parse_column_constraint(cursor, column, constraints):
         if column.nullable and (column.not_null or column.identity):
             raise _conflict("conflicting NULL/NOT NULL declarations", column)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
+from mynode.sql.syntax.parser.indexes import parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_cascade,
     parse_collation,
@@ -13,7 +14,7 @@ from mynode.sql.syntax.parser.names import (
     parse_type,
 )
 from mynode.sql.syntax.parser.roles import at_owner, parse_owner
-from mynode.sql.syntax.parser.tables import parse_stored_expression, parse_table_constraint
+from mynode.sql.syntax.parser.tables import parse_table_constraint
 from mynode.sql.syntax.tokens import STRING
 
 

@@ -1,0 +1,18 @@
+"""Declarative partitions. The engine reaches this package through `api`, and imports it on first use.
+
+A partition is an ordinary table whose record names its parent and its bound. It has its own rows, indexes, constraints
+and triggers, so storage, locks, backups and the state machine know nothing of partitions. A partitioned table is an
+ordinary table without rows. Statements about it are planned as usual, and reach its partitions when they run:
+
+| module           | passes on |
+|------------------|-----------|
+| `scan`           | a scan, to the partitions that `pruning` leaves |
+| `changes`        | each changed row, to the partition that `tree` finds for it |
+| `references`     | the search for the row that a foreign key refers to |
+| `alterations`    | changes of the schema, as statements about each partition |
+
+`definitions` creates, attaches and detaches partitions, and `inheritance` gives them the parts of their parent.
+
+Expanding a partitioned table into a UNION ALL while planning would need less code. But then every statement would pay
+for every partition, in planning and in its read set, and the optimizer could not use the table for look-ups.
+"""

@@ -1,0 +1,296 @@
+"""Changes of the schema in a catalog with partitions: what they may not do to a partition, and what reaches it.
+
+The statement itself changes only the table that it names. Afterwards, actions on columns are run again for each
+partition, which passes them on in turn, and new indexes and constraints are inherited.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.invariant import unreachable
+from mynode.base.sql_errors import (
+    DependentObjectsError,
+    DuplicateObjectError,
+    InvalidTableDefinitionError,
+    WrongObjectTypeError,
+)
+from mynode.relation.catalog import Catalog, put_table
+from mynode.relation.records import encode_record
+from mynode.relation.schema import Check, ForeignKey, Index, Table
+from mynode.sql import plan
+from mynode.sql.binding.names import TableNames, shown, use_types
+from mynode.sql.catalog.definitions import columns_of, stored_text
+from mynode.sql.engine import ParsedStatement
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.partitions.definitions import attach, check_referenced, column_definition, detach, referring, touch
+from mynode.sql.partitions.inheritance import (
+    INHERITING,
+    alter,
+    check_unique_keys,
+    current,
+    indexes_of,
+    inherit,
+    inherited_from,
+    links,
+    name_of_table,
+    run_inherited,
+)
+from mynode.sql.partitions.tree import Node, forest, key_index
+from mynode.sql.partitions.tree import node_of as node_of
+from mynode.sql.schema.views import still_needed
+from mynode.sql.syntax import ast
+
+_OF_COLUMNS: Final = (ast.DropColumn, ast.RenameColumn, ast.SetType, ast.DropExpression)
+"""Actions that a table and its partitions can only do together."""
+
+
+def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedStatement, tables: TableNames) -> Execute:
+    """The execution of a change of the schema, and of its consequences for partitions."""
+    statement, catalog = parsed.ast, tables.catalog
+    if isinstance(node, plan.Explain) and isinstance(statement, ast.Explain) and node.options.analyze:
+        node, statement = node.plan, statement.statement
+    if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess):
+        return execute
+    cascade = any(getattr(part, "cascade", False) for part in ast.walk(statement))
+
+    def run(context: ExecutionContext) -> Execution:
+        if INHERITING not in context.kept:
+            _check(node, statement, catalog)
+        completion = yield from execute(context)
+        use_types(context.unrecorded_catalog())
+        match node, statement:
+            case plan.CreateTable(table), ast.CreateTable(partition_of=of) if table.key not in catalog.tables:
+                _check_new_parts(table, None, context)
+                if of is not None:
+                    attach(table, tables.find(of.parent), of.bound, context)
+            case plan.AlterTable(Table() as table), ast.AlterTable(alterations=[ast.AttachPartition(name, bound)]):
+                attach(tables.find(name), table, bound or unreachable("a table has a bound"), context)
+            case plan.AlterTable(), ast.AlterTable(alterations=[ast.DetachPartition(name)]):
+                detach(tables.find(name), context)
+            case plan.AlterTable(Table() as table), ast.AlterTable():
+                _alter_partitions(node_of(table, catalog), statement, parsed.text, context)
+                _pass_on_new_parts(table, statement.table, context, statement.alterations)
+            case plan.CreateIndex(table), ast.CreateIndex():
+                _pass_on_new_parts(table, statement.table, context)
+            case plan.DropIndex(), ast.DropIndex():
+                _drop_indexes(node, statement, catalog, context)
+            case plan.ChangeTypes(), ast.AlterType(action=ast.RenameLabel() as renamed):
+                _rename_label(renamed, catalog, context)
+            case plan.DropTable() | plan.DropSchema() | plan.ChangeAccess(), _:
+                _after_drop(catalog, context, cascade=cascade)
+        return completion
+
+    return run
+
+
+# --- what is not allowed ----------------------------------------------------------------------------------------------
+
+
+def _check(node: plan.Plan, statement: ast.Statement, catalog: Catalog) -> None:
+    match node, statement:
+        case plan.AlterTable(Table() as table), ast.AlterTable(name, _, actions):
+            altered = node_of(table, catalog)
+            for action in actions:
+                if altered.parent is not None:
+                    _check_on_partition(action, altered, altered.parent.table)
+                if name.only and altered.children:
+                    _check_only(action, altered)
+        case plan.DropIndex(indexes), _:
+            for key, number in indexes:
+                of = node_of(catalog.tables[key], catalog)
+                name = next(index.name for index in of.table.indexes if index.id == number)
+                if (above := inherited_from(name, of)) is not None:
+                    raise DependentObjectsError(
+                        f"cannot drop index {name} because index {above} requires it",
+                        hint=f"You can drop index {above} instead.",
+                    )
+
+
+def _check_on_partition(action: ast.TableAlteration, node: Node, parent: Table) -> None:
+    match action:
+        case ast.AddColumn():
+            raise WrongObjectTypeError("cannot add column to a partition")
+        case _ if isinstance(action, _OF_COLUMNS) and parent.ordinal_of(action.column.name) is not None:
+            verb = {ast.DropColumn: "drop", ast.RenameColumn: "rename"}.get(type(action), "alter")
+            raise InvalidTableDefinitionError(f'cannot {verb} inherited column "{action.column.name}"')
+        case ast.SetNotNull(column, False) if any(
+            each.not_null and each.name == column.name for each in parent.columns
+        ):
+            raise InvalidTableDefinitionError(f'column "{column.name}" is marked NOT NULL in parent table')
+        case ast.DropConstraint(name) if inherited_from(name.name, node):
+            message = f'cannot drop inherited constraint "{name.name}" of relation "{node.table.name}"'
+            raise InvalidTableDefinitionError(message)
+        case ast.RenameConstraint(name) if _is_check(name, parent):
+            raise InvalidTableDefinitionError(f'cannot rename inherited constraint "{name.name}"')
+
+
+def _check_only(action: ast.TableAlteration, node: Node) -> None:
+    match action:
+        case ast.AddConstraint(ast.ForeignKey()):
+            raise WrongObjectTypeError(f'cannot use ONLY for foreign key on partitioned table "{node.table.name}"')
+        case ast.SetNotNull(column, True):
+            _check_not_null([column], node)
+            return
+        case ast.AddConstraint(ast.PrimaryKey(_, columns) | ast.Unique(_, columns, is_primary=True)):
+            _check_not_null(columns, node)
+            return
+        case ast.AddConstraint(ast.Check()) | ast.AddColumn() | ast.SetNotNull():
+            pass
+        case ast.DropConstraint(name) | ast.RenameConstraint(name) | ast.ValidateConstraint(name) if _is_check(
+            name, node.table
+        ):
+            pass
+        case _ if not isinstance(action, _OF_COLUMNS):
+            return
+    raise InvalidTableDefinitionError(
+        f'this change of "{node.table.name}" must be made in its partitions too',
+        hint="Do not specify the ONLY keyword.",
+    )
+
+
+def _check_not_null(columns: Sequence[ast.Identifier], node: Node) -> None:
+    names = {column.name for column in columns}
+    for child in node.children:
+        for column in child.table.columns:
+            if column.name in names and not column.not_null:
+                raise InvalidTableDefinitionError(
+                    "constraint must be added to child tables too",
+                    detail=f'Column "{column.name}" of relation "{child.table.name}" is not already NOT NULL.',
+                    hint="Do not specify the ONLY keyword.",
+                )
+
+
+def check_not_in_key(table: Table, action: ast.DropColumn | ast.SetType) -> None:
+    """Raises `InvalidTableDefinitionError` if the partition key uses the column."""
+    column, verb = action.column, "drop" if isinstance(action, ast.DropColumn) else "alter"
+    keys = () if table.partitioning is None else table.partitioning.keys
+    if table.ordinal_of(column.name) in columns_of(table, key_index(table, keys)):
+        raise InvalidTableDefinitionError(
+            f'cannot {verb} column "{column.name}" because it is part of the partition key of relation "{table.name}"'
+        )
+
+
+def _is_check(name: ast.Identifier, table: Table) -> bool:
+    return any(check.name == name.name for check in table.checks)
+
+
+# --- what reaches the partitions --------------------------------------------------------------------------------------
+
+
+def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, context: ExecutionContext) -> None:
+    """Repeat the actions that change or remove something."""
+    after = current(before.table, context).table
+    for child in before.children:
+        actions: list[ast.TableAlteration] = []
+        for action in statement.alterations:
+            match action:
+                case ast.DropConstraint(name) if name.name in links(child):
+                    actions.append(
+                        replace(action, constraint=replace(name, name=links(child)[name.name]), if_exists=True)
+                    )
+                case _ if statement.table.only:
+                    pass
+                case ast.AddColumn(definition) if (ordinal := after.ordinal_of(definition.name)) is not None:
+                    if definition.identity is not None:
+                        message = "cannot recursively add identity column to table that has child tables"
+                        raise InvalidTableDefinitionError(message)
+                    column = column_definition(after.columns[ordinal], 0)
+                    actions.append(replace(action, column=column, constraints=()))
+                case ast.RenameConstraint(name) | ast.ValidateConstraint(name) if _is_check(name, before.table):
+                    actions.append(action)
+                case ast.DropColumn():
+                    actions.append(replace(action, if_exists=True))
+                case _ if isinstance(action, (*_OF_COLUMNS, ast.SetDefault, ast.SetNotNull)):
+                    actions.append(action)
+        alter(child.table, actions, context, text)
+
+
+def _pass_on_new_parts(
+    before: Table, name: ast.TableName, context: ExecutionContext, actions: Sequence[ast.TableAlteration] = ()
+) -> None:
+    node = current(before, context)
+    table, new = node.table, _check_new_parts(before, before, context)
+    new |= {action.constraint.name or "" for action in actions if isinstance(action, ast.AddConstraint)}
+    new |= {index.name for index in indexes_of(table) if index.is_primary and any(map(_drops_constraint, actions))}
+    for child in node.children if new and not name.only else ():
+        inherit(child.table, new, context)
+        touch([child], context)  # It may have had the parts already, and must not lose them meanwhile.
+        for check in table.checks:
+            own = next((own for own in child.table.checks if own.name == check.name), check)
+            if check.name in new and stored_text(own.condition, table) != stored_text(check.condition, table):
+                raise DuplicateObjectError(
+                    f'constraint "{check.name}" for relation "{child.table.name}" already exists'
+                )
+        if any(index.is_primary and index.name in new for index in indexes_of(table)):
+            nullable = {column.name for column in current(child.table, context).table.columns if not column.not_null}
+            keys = [column.name for column in table.columns if column.not_null and column.name in nullable]
+            alter(child.table, [ast.SetNotNull(ast.Identifier(key, 0), True, 0) for key in keys], context)
+
+
+def _drops_constraint(action: ast.TableAlteration) -> bool:
+    return isinstance(action, ast.DropConstraint)
+
+
+def _check_new_parts(table: Table, before: Table | None, context: ExecutionContext) -> set[str]:
+    """Check the indexes and constraints that the table has gained. Returns their names."""
+    node, catalog = current(table, context), context.unrecorded_catalog()
+    table = node.table
+    check_unique_keys(node)
+    old = () if before is None else (*indexes_of(before), *before.checks, *before.foreign_keys)
+    parts: list[Index | Check | ForeignKey] = [*indexes_of(table), *table.checks, *table.foreign_keys]
+    known = {(part.name, getattr(part, "id", None)) for part in old}
+    new = {part.name for part in parts if (part.name, getattr(part, "id", None)) not in known}
+    for key in table.foreign_keys:
+        if key.not_valid and not node.is_leaf:
+            raise WrongObjectTypeError(f'cannot add NOT VALID foreign key on partitioned table "{table.name}"')
+        if before is None or key not in before.foreign_keys:
+            below = node_of(catalog.tables[key.table], catalog).descendants()[1:]
+            touch(below, context)
+            for each in below if key.table != table.key else ():
+                check_referenced(each, context)
+    return new
+
+
+def _drop_indexes(node: plan.DropIndex, statement: ast.DropIndex, before: Catalog, context: ExecutionContext) -> None:
+    for key, number in node.indexes:
+        of = node_of(before.tables[key], before)
+        name = next(index.name for index in of.table.indexes if index.id == number)
+        for child in of.children:
+            own = links(child).get(name)
+            if own is not None and own not in child.table.constraint_names():
+                dropped = (ast.TableName(child.table.schema, own, 0),)
+                run_inherited(replace(statement, indexes=dropped, if_exists=True), context)
+
+
+def _rename_label(action: ast.RenameLabel, before: Catalog, context: ExecutionContext) -> None:
+    for node in forest(before).values():
+        now = current(node.table, context)
+        if node.parent and now.parent and now.table.partition and node.parent.partitioning.strategy != "hash":
+            changed = [old != new for old, new in zip(node.parent.key_types, now.parent.key_types, strict=True)]
+            values = tuple(
+                action.new if value == action.old and changed[ordinal % len(changed)] else value
+                for ordinal, value in enumerate(node.bound)
+            )
+            if values != node.bound:
+                partition = replace(now.table.partition, values=encode_record(values))
+                put_table(context.transaction, replace(now.table, partition=partition))
+
+
+def _after_drop(before: Catalog, context: ExecutionContext, *, cascade: bool) -> None:
+    """Drop the partitions whose parent is gone, and the foreign keys that refer to a table which has lost one."""
+    catalog = context.unrecorded_catalog()
+    orphans = [node.table for node in forest(catalog).values() if node.table.partition and node.parent is None]
+    if orphans:
+        run_inherited(ast.DropTable(tuple(map(name_of_table, orphans)), False, cascade, 0), context)
+    for gone in (node for key, node in forest(before).items() if key not in catalog.tables):
+        for child, key in referring(gone, before):
+            now = context.unrecorded_catalog().tables.get(child.key)
+            if now is None or key not in now.foreign_keys:
+                continue
+            what = f"table {shown(gone.table.key)}"
+            if not cascade:
+                raise still_needed(what, [f"constraint {key.name} on table {shown(child.key)} depends on {what}"])
+            alter(now, [ast.DropConstraint(ast.Identifier(key.name, 0), True, False, 0)], context)

@@ -1,0 +1,417 @@
+"""INSERT, UPDATE and DELETE on a partitioned table: each row is written to its partition, under that table's rules.
+
+An UPDATE that takes a row out of its partition deletes it there and inserts it into another, and fires the row triggers
+of these two events. Foreign keys that refer to a table above both partitions see an update.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import cache, cached_property, partial
+from typing import TYPE_CHECKING
+
+from mynode.base.errors import ErrorSubject
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import CheckViolationError, FeatureNotSupportedError, TriggeredDataChangeError
+from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
+from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
+from mynode.relation.references import Reference, unique_ordinals
+from mynode.relation.schema import Table
+from mynode.sql import plan
+from mynode.sql.binding.index_expressions import shown_keys
+from mynode.sql.binding.late import CALLED, routines
+from mynode.sql.binding.names import TableNames, current_catalog
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.stored_expressions import row_rules
+from mynode.sql.execution.build import Builder
+from mynode.sql.execution.changes import finish, microseconds
+from mynode.sql.execution.compiler import RowsFunction
+from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
+from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
+from mynode.sql.execution.output import Returning
+from mynode.sql.execution.row_checks import failing_row
+from mynode.sql.functions.function import Function
+from mynode.sql.partitions.inheritance import counterpart, inherited_trigger, origin
+from mynode.sql.partitions.tree import Node, converter, ordinals_in, read_definition
+from mynode.sql.partitions.tree import node_of as node_of
+from mynode.sql.plan.expressions import Call, ColumnValue, PlanColumn
+from mynode.sql.plan.result import Completion
+from mynode.sql.planning import references
+from mynode.sql.planning.conflicts import arbiters
+from mynode.sql.syntax import ast
+from mynode.values.text import format_text
+from mynode.values.types import BOOLEAN, Row, Value
+
+if TYPE_CHECKING:
+    from mynode.sql.routines.triggers import Firing
+
+
+def within_bounds(table: Table, columns: Sequence[PlanColumn]) -> plan.CheckRule:
+    """The rule for rows that a statement writes straight to a partition. It raises its own error."""
+    node = node_of(table, current_catalog())
+
+    def check(*row: Value) -> bool:
+        _check_bounds(node, row)
+        return True
+
+    function = Function("within_bounds", tuple(column.type for column in columns), BOOLEAN, check, strict=False)
+    return plan.CheckRule("", Call(function, tuple(map(ColumnValue, columns))))
+
+
+def _check_bounds(node: Node, row: Row) -> None:
+    if not node.contains(row):
+        raise CheckViolationError(
+            f'new row for relation "{node.table.name}" violates partition constraint',
+            detail=failing_row(node.table, row),
+            subject=ErrorSubject(node.table.name),
+        )
+
+
+class _Leaf:
+    """What it takes to write to one partition. Shared by all executions of a plan."""
+
+    def __init__(self, node: Node, root: Node, catalog: Catalog, *, only_inserts: bool) -> None:
+        table, tables, ids = node.table, TableNames(catalog), ColumnIds()
+        tables.known(table.key)
+        token = CALLED.set([])
+        try:
+            keys = None if only_inserts else references.of_update(table, range(len(table.columns)), tables, ids)
+            keys = keys or references.of_insert(table, tables, ids)
+            rules = row_rules(replace(table, partition=None), ids)
+            self.target = Builder(tables.used.values(), (), catalog).target(rules, keys)
+        finally:
+            CALLED.reset(token)
+        self.node = node
+        self.rows = self.target.rows
+        self.used = tuple(tables.used.values())
+        self.to_root = converter(table, root.table)
+        self.from_root = converter(root.table, table)
+        self.ordinals = ordinals_in(table, root.table)
+
+
+class _Leaves:
+    """The partitions that the executions of one plan have written to."""
+
+    def __init__(self, root: Node, catalog: Catalog, *, only_inserts: bool) -> None:
+        self.root = root
+        self.of = cache(partial(_Leaf, root=root, catalog=catalog, only_inserts=only_inserts))
+
+    @cached_property
+    def by_prefix(self) -> dict[bytes, Node]:
+        return {row_prefix(leaf.table.id): leaf for leaf in self.root.leaves()}
+
+
+class _Writer:
+    """Writes rows of one partition, during one execution."""
+
+    def __init__(self, leaf: _Leaf, assigned: Collection[int], context: ExecutionContext) -> None:
+        table, foreign_keys = leaf.rows.table, leaf.target.foreign_keys
+        for used in leaf.used:
+            read_definition(used, context.transaction)
+        if context.routines is not None:
+            context.routines.activation.changing += leaf.used
+            context.routines.activation.check_tables_in_use(context.unrecorded_catalog())
+        self.leaf = leaf
+        self.consequences = None if foreign_keys is None else foreign_keys.begin(context)
+        self.assigned = [leaf.ordinals[ordinal] for ordinal in assigned]
+        self._context = context
+        self._table = replace(table, triggers=tuple(each for each in table.triggers if each.for_each_row))
+        self._firings: dict[str, Firing] = {}
+        self._row_ids: Iterator[bytes] = iter(())
+
+    def _firing(self, event: str) -> Firing:
+        if event not in self._firings:
+            self._firings[event] = routines.Firing(self._table, event, self.assigned, self._context)
+        return self._firings[event]
+
+    def before(self, event: str, old: Row | None, new: Row | None) -> Row | None:
+        """Fire the BEFORE triggers. Returns the row to write or delete; None to skip it."""
+        return self._firing(event).before(old, new) if self._table.triggers else old if new is None else new
+
+    def after(self, event: str, old: Row | None, new: Row | None) -> None:
+        if self._table.triggers:
+            self._firing(event).after(old, new)
+
+    def checked(self, row: Row) -> Row:
+        return self.leaf.target.check([row], self._context)[0]
+
+    def proposed(self, row: Row) -> Row | None:
+        """A new row after its triggers and checks; None if a trigger skips it."""
+        changed = self.before("INSERT", None, row)
+        if changed is not None and changed is not row and not self.leaf.node.contains(changed):
+            if not any(inherited_trigger(each.name, self.leaf.node) for each in self._table.triggers):
+                _check_bounds(self.leaf.node, changed)
+            raise FeatureNotSupportedError(
+                "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported",
+                detail=f'Before its triggers, the row was to be in partition "{self._table.name}".',
+            )
+        return None if changed is None else self.checked(changed)
+
+    def insert(self, row: Row) -> bytes:
+        rows, transaction = self.leaf.rows, self._context.transaction
+        if rows.table.primary_key is not None:
+            key = rows.insert(transaction, row)
+        else:
+            key = next(self._row_ids, b"")
+            if not key or (self._context.routines and transaction.read_again(key)):  # A trigger can take the same ids.
+                self._row_ids = map(rows.row_ids(transaction, microseconds(self._context.now)), itertools.count())
+                key = next(self._row_ids)
+            rows.insert_at(transaction, key, row)
+        if self.consequences is not None:
+            self.consequences.inserted(rows.table.id, key, row)
+        self.after("INSERT", None, row)
+        return key
+
+    def replace(self, key: bytes, old: Row, new: Row) -> bytes:
+        key = replace_row(self.leaf.rows, self._context.transaction, key, new)
+        if self.consequences is not None:
+            self.consequences.updated(self._table.id, key, old, new)
+        self.after("UPDATE", old, new)
+        return key
+
+    def remove(self, key: bytes, old: Row) -> None:
+        """Delete a row. The caller tells `consequences` what has become of it."""
+        self.leaf.rows.remove(self._context.transaction, key)
+        self.after("DELETE", old, None)
+
+
+class _Change:
+    """One execution of a change. Rows have the columns of the partitioned table, and results end with the row's key."""
+
+    def __init__(self, leaves: _Leaves, assigned: Collection[int], context: ExecutionContext) -> None:
+        self._leaves = leaves
+        self._root = leaves.root
+        self._assigned = assigned
+        self._context = context
+        self._writers: dict[Node, _Writer] = {}
+        self._statements: dict[str, Firing] = {}
+        self._touched: set[bytes] = set()
+
+    def begin(self, event: str) -> None:
+        """Fire the table's BEFORE statement triggers. Those of its partitions do not fire."""
+        table = self._root.table
+        if triggers := tuple(each for each in table.triggers if not each.for_each_row):
+            self._statements[event] = routines.Firing(
+                replace(table, triggers=triggers), event, self._assigned, self._context
+            )
+
+    def settle(self) -> None:
+        for writer in self._writers.values():
+            if writer.consequences is not None:
+                writer.consequences.settle()
+
+    def _writer(self, node: Node) -> _Writer:
+        if node not in self._writers:
+            self._writers[node] = _Writer(self._leaves.of(node), self._assigned, self._context)
+        return self._writers[node]
+
+    def _routed(self, row: Row) -> tuple[_Writer, Row]:
+        _check_bounds(self._root, row)
+        node, own = self._root.descend(row)
+        if not node.is_leaf:
+            names = ", ".join(shown_keys(node.table, node.key_index.columns, pretty=True))
+            values = ", ".join("null" if value is None else format_text(value) for value in node.key_of(own))
+            raise CheckViolationError(
+                f'no partition of relation "{node.table.name}" found for row',
+                detail=f"Partition key of the failing row contains ({names}) = ({values}).",
+                subject=ErrorSubject(node.table.name),
+            )
+        return self._writer(node), own
+
+    def _done(self, event: str, old: Row | None, new: Row | None, key: bytes) -> Row:
+        if event in self._statements:
+            self._statements[event].after(old, new)
+        return *(new or old or ()), key
+
+    def insert(self, proposed: Row, conflicts: _Conflicts | None) -> Row | None:
+        writer, own = self._routed(proposed)
+        row = writer.proposed(own)
+        if row is None:
+            return None
+        present = conflicts and conflicts.finder(writer.leaf)(self._context.transaction, row)
+        if conflicts is not None and present is not None:
+            return conflicts.update and self._upsert(writer, present, row, conflicts.update)
+        key = writer.insert(row)
+        if conflicts is not None and conflicts.update is not None:
+            self._touched.add(key)
+        return self._done("INSERT", None, writer.leaf.to_root(row), key)
+
+    def _upsert(self, writer: _Writer, key: bytes, proposed: Row, update: PerRow) -> Row | None:
+        leaf, transaction = writer.leaf, self._context.transaction
+        if key in self._touched:
+            raise changed_twice()
+        sets_key = any(ordinal in writer.assigned for each in unique_ordinals(leaf.rows.table) for ordinal in each)
+        transaction.notes.need(key, FOR_UPDATE if sets_key else FOR_NO_KEY_UPDATE)
+        record = transaction.get(key)
+        old = leaf.rows.read_again(transaction, key)
+        for new in update([(*leaf.to_root(old), *leaf.to_root(proposed))], self._context):
+            return self.update(key, record, new, is_upsert=True)
+        return None
+
+    def _found(self, key: bytes, record: bytes | None) -> tuple[_Writer, Row]:
+        """The partition and the values of a row that had this record when the statement found it."""
+        writer, transaction = self._writer(self._leaves.by_prefix[key[:ROW_PREFIX_BYTES]]), self._context.transaction
+        if record is None or (self._context.routines and transaction.read_again(key) != record):
+            raise TriggeredDataChangeError(
+                "tuple to be updated or deleted was already modified by an operation triggered by the current command",
+                hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
+            )
+        transaction.notes.need(key, FOR_NO_KEY_UPDATE)
+        return writer, writer.leaf.rows.decode(record)
+
+    def delete(self, key: bytes, record: bytes | None) -> Row | None:
+        writer, old = self._found(key, record)
+        if writer.before("DELETE", old, None) is None:
+            return None
+        if self._context.routines:
+            self._found(key, record)
+        writer.remove(key, old)
+        if writer.consequences is not None:
+            writer.consequences.deleted(writer.leaf.rows.table.id, old)
+        return self._done("DELETE", writer.leaf.to_root(old), None, key)
+
+    def update(self, key: bytes, record: bytes | None, given: Row, *, is_upsert: bool = False) -> Row | None:
+        writer, old = self._found(key, record)
+        leaf = writer.leaf
+        new = writer.before("UPDATE", old, leaf.from_root(given))
+        stays = new is not None and leaf.node.contains(new)
+        if new is not None and not stays and is_upsert:
+            raise FeatureNotSupportedError(
+                "invalid ON UPDATE specification",
+                detail="The result tuple would appear in a different partition than the original tuple.",
+            )
+        if new is None or (not stays and writer.before("DELETE", old, None) is None):
+            return None
+        if self._context.routines:
+            self._found(key, record)
+        if not stays:
+            return self._move(writer, key, old, leaf.to_root(new))
+        new = writer.checked(new)
+        new_key = writer.replace(key, old, new)
+        if is_upsert:
+            self._touched.update((key, new_key))
+        return self._done("UPDATE", leaf.to_root(old), leaf.to_root(new), new_key)
+
+    def _move(self, source: _Writer, key: bytes, old: Row, new: Row) -> Row | None:
+        source.remove(key, old)
+        target, own = self._routed(new)
+        row, leaf = target.proposed(own), source.leaf
+        if row is None:
+            if source.consequences is not None:
+                source.consequences.deleted(leaf.rows.table.id, old)
+            return None
+        new, new_key = target.leaf.to_root(row), target.insert(row)
+        if source.consequences is not None:
+            above = {node.table.key for node in target.leaf.node.ancestors()}
+            source.consequences.left(leaf.rows.table.id, old, leaf.from_root(new), above)
+        return self._done("UPDATE", leaf.to_root(old), new, new_key)
+
+
+class _Conflicts:
+    """ON CONFLICT. Equal keys are always in the same partition, so only its indexes are searched."""
+
+    def __init__(self, clause: ast.OnConflict, root: Node, update: PerRow | None) -> None:
+        self.update = update
+        self.finder = cache(partial(self._finder, clause, root))
+
+    def _finder(self, clause: ast.OnConflict, root: Node, leaf: _Leaf) -> Callable[[Transaction, Row], bytes | None]:
+        if (named := clause.constraint) is not None:
+            name = counterpart(named.name, root, leaf.node) or named.name
+            clause = replace(clause, constraint=replace(named, name=name))
+        return conflict_finder(leaf.rows, arbiters(leaf.rows.table, clause), only_whether=self.update is None)
+
+
+def change(
+    node: plan.ChangePlan, catalog: Catalog, source: Batches, returning: Returning | None, on_conflict: PerRow | None
+) -> Execute:
+    """The function that executes the change. `on_conflict` computes DO UPDATE."""
+    event, width = type(node).__name__.upper(), len(node.table.columns)
+    clause = node.on_conflict if isinstance(node, plan.Insert) else None
+    setting = node if isinstance(node, plan.Update) else clause and clause.update
+    leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=event == "INSERT" and setting is None)
+    conflicts = None if clause is None else _Conflicts(clause.written, leaves.root, on_conflict)
+
+    def written(running: _Change, rows: Sequence[Row], records: Iterable[bytes | None]) -> Iterator[Row]:
+        for row, record in zip(rows, records, strict=False):
+            pause_if_due()
+            if event == "INSERT":
+                done = running.insert(row[:width], conflicts)
+            elif event == "DELETE":
+                done = running.delete(_key(row[width]), record)
+            else:
+                done = running.update(_key(row[width]), record, row[:width])
+            if done is not None:
+                yield done + row[width + 1 :]
+
+    def run(context: ExecutionContext) -> Execution:
+        def records_of(rows: Sequence[Row]) -> Iterable[bytes | None]:
+            read = (context.before or context.transaction).read_again
+            return (
+                itertools.repeat(None) if event == "INSERT" else [read(_key(row[width])) for row in with_pauses(rows)]
+            )
+
+        batches: Iterable[tuple[Sequence[Row], Iterable[bytes | None]]]
+        if context.routines is None:
+            batches = ((rows, records_of(rows)) for rows in source(context))
+        else:  # Routines can write the table, so all rows are found first, and RETURNING follows each row.
+            batches = []
+            for rows in source(context):
+                context.memory.keep(rows)
+                batches += [([row], [record]) for row, record in zip(rows, records_of(rows), strict=False)]
+        running = _Change(leaves, () if setting is None else setting.assigned, context)
+        running.begin(event)
+        if clause is not None and clause.update is not None:
+            running.begin("UPDATE")
+        count, returned = 0, list[Row]()
+        for given, records in batches:
+            done = list(written(running, given, records))
+            count += len(done)
+            if returning is not None:
+                returned += returning.of(done, context)
+        running.settle()
+        yield from finish(None, returning, returned)
+        return Completion(f"INSERT 0 {count}" if event == "INSERT" else f"{event} {count}", count)
+
+    return run
+
+
+def insert_all(node: plan.Insert, catalog: Catalog, compute: RowsFunction) -> Callable[[Sequence[Row]], Execute]:
+    """See `Builder.insert_all`. `compute` makes the table's rows from rows of parameters."""
+    execute = change(
+        node, catalog, lambda context: (compute(each, context) for each in context.kept[insert_all]), None, None
+    )
+
+    def run(rows: Sequence[Row], context: ExecutionContext) -> Execution:
+        context.kept[insert_all] = in_batches(rows)
+        return execute(context)
+
+    return lambda rows: partial(run, rows)
+
+
+def move_cascaded(
+    context: ExecutionContext, reference: Reference, changes: Sequence[tuple[bytes, Row, Row]]
+) -> list[tuple[bytes, Row, Row]]:
+    """Carry out those updates of a foreign key's action that take rows out of their partition. Returns the others."""
+    catalog = context.unrecorded_catalog()
+    leaf = node_of(reference.child.table, catalog)
+    leaving = {key: new for key, _, new in with_pauses(changes) if not leaf.contains(new)}
+    if leaving:
+        root, _ = origin(reference.foreign_key.name, leaf)
+        to_root, ordinals = converter(leaf.table, root.table), ordinals_in(root.table, leaf.table)
+        assigned = [ordinals[ordinal] for ordinal in reference.child_columns]
+        running = _Change(_Leaves(root, catalog, only_inserts=False), assigned, context)
+        for key, new in with_pauses(leaving.items()):
+            running.update(key, context.transaction.read_again(key), to_root(new))
+        unsettled, context.unsettled = context.unsettled, None
+        running.settle()
+        context.unsettled = unsettled
+    return [each for each in changes if each[0] not in leaving]
+
+
+def _key(value: Value) -> bytes:
+    return value if isinstance(value, bytes) else unreachable("a changed row has its key")

@@ -1,0 +1,198 @@
+"""Reads a partitioned table: the partitions that pruning leaves, one after another, or merged if the order matters.
+
+A partition gets its plan when it is first read, so it can use indexes that the other partitions lack. Only then does
+its definition enter the read set. A new partition still conflicts with readers, because it changes its parent's record.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from itertools import chain, islice
+from typing import Final
+
+from mynode.base.invariant import unreachable
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import SqlError
+from mynode.relation.paths import AccessPath, access_paths, primary_path
+from mynode.relation.schema import Table
+from mynode.sql import plan
+from mynode.sql.binding.names import TableNames
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
+from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
+from mynode.sql.optimizer.usable_paths import keys_of, note_computed_paths
+from mynode.sql.partitions.inheritance import counterpart
+from mynode.sql.partitions.pruning import Evaluate, Pruning
+from mynode.sql.partitions.tree import Node, forest, read_definition
+from mynode.sql.plan.expressions import (
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Not,
+    SortKey,
+    columns_in,
+    conjunction,
+    conjuncts,
+    is_volatile,
+)
+from mynode.sql.plan.knowledge import Knowledge
+from mynode.values.types import Row
+
+_FIRST_BATCH: Final = 16
+
+
+def with_partition_scans(node: plan.Plan, tables: TableNames) -> plan.Plan:
+    """The optimized plan, in which each scan of a partitioned table knows its partitions and the filter above it."""
+    nodes = forest(tables.catalog)
+
+    def rule(query: plan.QueryNode) -> plan.QueryNode:
+        match query:
+            case plan.Scan(table=table) if table.partitioning is not None:
+                return replace(query, partitions=PartitionScans(query, nodes[table.key], ()))
+            case plan.Filter(input=plan.Scan(table=table) as scan, kept=False) if table.partitioning is not None:
+                own = set(scan.table_columns)
+                hints = [
+                    part for part in conjuncts(query.condition) if not is_volatile(part) and columns_in(part) <= own
+                ]
+                return replace(query, input=replace(scan, partitions=PartitionScans(scan, nodes[table.key], hints)))
+        return query
+
+    if not isinstance(node, plan.Select):  # The builder must know what acts at the end of the statement.
+        for table in [table for table in tables.used.values() if table.partitioning is not None]:
+            for leaf in nodes[table.key].leaves():
+                if leaf.table.triggers or any(index.deferrable for index in leaf.table.indexes):
+                    tables.known(leaf.table.key)
+    return rewrite_plan(node, rule)
+
+
+class PartitionScans:
+    """Implements `plan.PartitionScans`.
+
+    Args:
+        hints: conditions that are tested above the scan. They choose partitions and indexes.
+    """
+
+    def __init__(self, scan: plan.Scan, root: Node, hints: Sequence[Expression]) -> None:
+        self._scan = scan
+        self._root = root
+        self._hints = hints
+        self._conditions = (*scan.settled, *hints)
+        self._columns = {column.name: each for column, each in zip(root.table.columns, scan.table_columns, strict=True)}
+        self._prunings: dict[Node, Pruning] = {}
+        self._plans: dict[Node, plan.QueryNode] = {}
+
+    def plans(self) -> list[plan.QueryNode]:
+        """The plans of the partitions that constants alone do not rule out."""
+        leaves = self._leaves(self._root, lambda value: (value.value,) if isinstance(value, Constant) else ())
+        return list(map(self._plan, leaves))
+
+    def operator(self, build: Callable[[plan.QueryNode, Table], Batches]) -> Batches:
+        """The operator of the scan. `build` makes that of a partition's plan."""
+        built: dict[Node, Batches] = {}
+        computed: dict[int, Callable[[ExecutionContext], Row]] = {}
+        merge_key = self._merge_key() if self._scan.is_ordered and not self._scan.bare else None
+
+        def rows_of(leaf: Node, context: ExecutionContext) -> Iterator[list[Row]]:
+            if leaf not in built:
+                built[leaf] = build(self._plan(leaf), leaf.table)
+            read_definition(leaf.table, context.transaction)
+            yield from built[leaf](context)
+
+        def run(context: ExecutionContext) -> Iterator[list[Row]]:
+            def evaluate(value: Expression) -> Row:
+                if isinstance(value, Constant):
+                    return (value.value,)
+                if id(value) not in computed:
+                    computed[id(value)] = Compiler().values((value,))
+                try:
+                    return computed[id(value)](context)
+                except SqlError as error:
+                    if not error.sqlstate.startswith("22"):
+                        raise
+                    return ()  # The filter raises an error in the data again, if a row gets that far.
+
+            each = [rows_of(leaf, context) for leaf in self._leaves(self._root, evaluate)]
+            if merge_key is None or len(each) < 2:
+                yield from chain.from_iterable(each)
+                return
+            rows = heapq.merge(
+                *map(chain.from_iterable, each), key=lambda row: merge_key(row, context), reverse=self._scan.reverse
+            )
+            size = _FIRST_BATCH
+            while batch := list(with_pauses(islice(rows, size))):
+                yield batch
+                size = min(2 * size, ROWS_PER_BATCH)
+
+        return run
+
+    def _leaves(self, node: Node, evaluate: Evaluate) -> Iterator[Node]:
+        pause_if_due()
+        if node.is_leaf:
+            yield node
+            return
+        if node not in self._prunings:
+            self._prunings[node] = Pruning(node, self._conditions, self._columns)
+        for child in self._prunings[node].children(evaluate):
+            yield from self._leaves(child, evaluate)
+
+    # --- the plan of one partition ------------------------------------------------------------------------------------
+
+    @cached_property
+    def _path(self) -> AccessPath:
+        """The path in whose order the rows are wanted."""
+        return self._scan.path or primary_path(self._root.table) or unreachable("an ordered scan has a path")
+
+    def _merge_key(self) -> Callable[[Row, ExecutionContext], bytes]:
+        compute = Compiler(self._scan.columns).rows(None, keys_of(self._scan, self._path))
+        encode = self._path.encoder()
+        return lambda row, context: encode(compute([row], context)[0])
+
+    def _plan(self, leaf: Node) -> plan.QueryNode:
+        """Its rows have the columns of the scan."""
+        if leaf not in self._plans:
+            scan = self._scan
+            own = plan.Scan(leaf.table, tuple(self._columns[each.name] for each in leaf.table.columns), scan.key)
+            rows = self._in_order(own, leaf) if scan.is_ordered else self._searched(own)
+            if rows.columns != scan.columns:
+                values = [
+                    ColumnValue(each) if each in rows.columns else Constant(None, each.type) for each in scan.columns
+                ]
+                rows = plan.Project(rows, tuple(values), scan.columns)
+            self._plans[leaf] = rows
+        return self._plans[leaf]
+
+    def _searched(self, own: plan.Scan) -> plan.QueryNode:
+        scan, condition = self._scan, conjunction(self._conditions)
+        wanted = tuple(column for ordinal, column in enumerate(scan.columns) if ordinal not in scan.unused)
+        rows = plan.Project(plan.Filter(own, condition) if condition else own, tuple(map(ColumnValue, wanted)), wanted)
+        optimized = optimize(with_computed_paths(plan.Select(rows)), Knowledge({}, {}))
+        found = rewrite_query(optimized.input if isinstance(optimized, plan.Select) else rows, self._without_hints)
+        return found.input if isinstance(found, plan.Project) and found.values == rows.values and wanted else found
+
+    def _without_hints(self, node: plan.QueryNode) -> plan.QueryNode:
+        if not isinstance(node, plan.Filter):
+            return node
+        rest = conjunction(tuple(part for part in conjuncts(node.condition) if part not in self._hints))
+        return node.input if rest is None else plan.Filter(node.input, rest)
+
+    def _in_order(self, own: plan.Scan, leaf: Node) -> plan.QueryNode:
+        """The same access to the partition's index; a sort if the index was created ON ONLY the parent."""
+        scan, name = self._scan, counterpart(self._path.name, self._root, leaf)
+        path = next((path for path in access_paths(leaf.table) if path.name == name), None)
+        if path is not None:
+            return note_computed_paths(replace(own, path=path, access=scan.access, reverse=scan.reverse))
+        values, conditions = keys_of(scan, self._path), scan.settled
+        if isinstance(scan.access, plan.KeyRange):
+            conditions += (Not(IsNull(values[len(scan.access.prefix)])),)
+        keys = [
+            SortKey(value, column.descending != scan.reverse, column.nulls_first != scan.reverse)
+            for value, column in zip(values, self._path.columns, strict=True)
+        ]
+        condition = conjunction(conditions)
+        return plan.Sort(plan.Filter(own, condition) if condition else own, tuple(keys))

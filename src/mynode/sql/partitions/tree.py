@@ -1,0 +1,278 @@
+"""The trees of partitioned tables, and the partition to which a row belongs.
+
+Keys and bounds are compared in their encoded form (`values.key_codec`), so RANGE and LIST work the same way. Each
+partition has some half-open segments of bytes:
+
+    FOR VALUES FROM (1, MINVALUE) TO (5, 7)     from key(1) to key(5, 7)
+    FOR VALUES IN (1, NULL)                     from key(1) to key(1) + 0xFF, and likewise for NULL
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cached_property
+from itertools import count
+from operator import itemgetter
+from typing import TypeAlias
+
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import with_pauses
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
+from mynode.relation.computed import index_expressions
+from mynode.relation.keys import ABOVE, table_record_key
+from mynode.relation.names import RelationKey
+from mynode.relation.records import decode_record
+from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partition, Partitioning, Table
+from mynode.sql.binding.index_expressions import column_types
+from mynode.sql.binding.names import TableNames
+from mynode.sql.partitions.hashing import hash_of_key
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.key_codec import encode_value
+from mynode.values.types import Row, SqlType, Value
+
+Span: TypeAlias = tuple[bytes, bytes]
+"""The encoded keys with low <= key < high."""
+
+
+class Node:
+    """A table that is partitioned, or a partition, or both.
+
+    Everything but the links is computed on first use, because a tree is inconsistent while ALTER TABLE descends it.
+    Methods take rows with the columns in the order of their own table.
+    """
+
+    def __init__(self, table: Table) -> None:
+        self.table = table
+        self.parent: Node | None = None
+        self._children: list[Node] = []
+
+    @property
+    def partitioning(self) -> Partitioning:
+        """How the table is partitioned."""
+        return self.table.partitioning or unreachable(f"{self.table.name} is partitioned")
+
+    @property
+    def is_leaf(self) -> bool:
+        """Whether the table holds rows."""
+        return self.table.partitioning is None
+
+    @property
+    def is_default(self) -> bool:
+        """Whether it is the DEFAULT partition of its parent."""
+        return self.table.partition is not None and not self.table.partition.kinds
+
+    @cached_property
+    def children(self) -> list[Node]:
+        """The partitions in the order of their bounds, with the default last."""
+        return sorted(self._children, key=lambda child: (child.is_default, child._order))
+
+    @cached_property
+    def default(self) -> Node | None:
+        """Its DEFAULT partition."""
+        return next((child for child in self._children if child.is_default), None)
+
+    def ancestors(self) -> Iterator[Node]:
+        """This node, its parent, and so on."""
+        node: Node | None = self
+        while node is not None:
+            yield node
+            node = node.parent
+
+    def descendants(self) -> list[Node]:
+        """This node and all below it, level by level."""
+        found = [self]
+        for node in found:  # the list grows during the loop
+            found += node.children
+        return found
+
+    def leaves(self) -> list[Node]:
+        """The tables with rows among `descendants`."""
+        return [node for node in self.descendants() if node.is_leaf]
+
+    # --- keys ---------------------------------------------------------------------------------------------------------
+
+    @cached_property
+    def key_index(self) -> Index:
+        """The partition key as an index, which has the same kinds of columns."""
+        return key_index(self.table, self.partitioning.keys)
+
+    @cached_property
+    def key_types(self) -> list[SqlType]:
+        """The types of the partition key's columns."""
+        return column_types(self.table, self.key_index)
+
+    @cached_property
+    def key_of(self) -> Callable[[Row], Row]:
+        """Computes the partition key of a row."""
+        table, index = self.table, self.key_index
+        computed = count(len(table.columns))
+        key_of = picker([column.ordinal if column.expression is None else next(computed) for column in index.columns])
+        if not index.expressions:
+            return key_of
+        compute = index_expressions().compiled(table, index)
+        return lambda row: key_of((*row, *(compute(row) or ())))
+
+    def encoded(self, key: Sequence[Value]) -> bytes:
+        """A key or its first values. A label of an enumerated type counts as its number."""
+        return b"".join(
+            [
+                encode_value(type_.labels.index(value) if value in type_.labels else value)
+                for value, type_ in zip(key, self.key_types, strict=False)
+            ]
+        )
+
+    # --- bounds -------------------------------------------------------------------------------------------------------
+
+    @cached_property
+    def bound(self) -> Row:
+        """The values in its bound; see `Partition`."""
+        return () if self.table.partition is None else decode_record(self.table.partition.values)
+
+    @cached_property
+    def hashed(self) -> tuple[int, int]:
+        """The modulus and the remainder of a HASH partition."""
+        modulus, remainder = self.bound
+        return int(str(modulus)), int(str(remainder))
+
+    @cached_property
+    def spans(self) -> list[Span]:
+        """The keys of a RANGE or LIST partition."""
+        parent, values, partition = self.parent, self.bound, self.table.partition
+        if parent is None or partition is None or self.is_default or parent.partitioning.strategy == "hash":
+            return []
+        if parent.partitioning.strategy == "list":
+            return sorted((key, key + ABOVE) for key in (parent.encoded((value,)) for value in with_pauses(values)))
+
+        def end(kinds: str, given: Row) -> bytes:
+            return parent.encoded(given[: kinds.count(Partition.VALUE)]) + ABOVE * (Partition.MAXVALUE in kinds)
+
+        half = len(values) // 2
+        return [(end(partition.kinds[:half], values[:half]), end(partition.kinds[half:], values[half:]))]
+
+    @property
+    def _order(self) -> Sequence[Span] | tuple[int, ...]:
+        return self.spans or (() if self.is_default else self.hashed)
+
+    @cached_property
+    def _segments(self) -> tuple[list[bytes], list[tuple[bytes, bytes, Node]]]:
+        segments = [(*span, child) for child in with_pauses(self._children) for span in child.spans]
+        segments.sort(key=itemgetter(0))
+        return [low for low, _, _ in segments], segments
+
+    @cached_property
+    def _remainders(self) -> dict[int, dict[int, Node]]:
+        found: dict[int, dict[int, Node]] = {}
+        for child in self._children:
+            modulus, remainder = child.hashed
+            found.setdefault(modulus, {})[remainder] = child
+        return found
+
+    def overlapping(self, span: Span) -> Iterator[tuple[bytes, bytes, Node]]:
+        """The segments that have keys in common with the span, in order, each with its partition."""
+        lows, segments = self._segments
+        for ordinal in range(max(bisect_right(lows, span[0]) - 1, 0), len(lows)):
+            if lows[ordinal] >= span[1]:
+                return
+            if segments[ordinal][1] > span[0]:
+                yield segments[ordinal]
+
+    # --- routing ------------------------------------------------------------------------------------------------------
+
+    def child_for(self, key: Row) -> Node | None:
+        """The partition for this partition key, if there is one."""
+        strategy = self.partitioning.strategy
+        if strategy == "hash":
+            hashed = hash_of_key(key, self.key_types)
+            found = (children.get(hashed % modulus) for modulus, children in self._remainders.items())
+            return next(filter(None, found), None)
+        if strategy == "list" or None not in key:
+            encoded, (lows, segments) = self.encoded(key), self._segments
+            ordinal = bisect_right(lows, encoded) - 1
+            if ordinal >= 0 and encoded < segments[ordinal][1]:
+                return segments[ordinal][2]
+        return self.default
+
+    def descend(self, row: Row) -> tuple[Node, Row]:
+        """The lowest table for the row, and the row as this table has it. If it is not a leaf, no partition fits."""
+        node = self
+        while not node.is_leaf and (child := node.child_for(node.key_of(row))) is not None:
+            node, row = child, child._from_parent(row)
+        return node, row
+
+    def contains(self, row: Row) -> bool:
+        """Whether the row is within the bounds of this table and of those above it."""
+        node = self
+        while node.parent is not None:
+            row = node._to_parent(row)
+            if node.parent.child_for(node.parent.key_of(row)) is not node:
+                return False
+            node = node.parent
+        return True
+
+    @cached_property
+    def _from_parent(self) -> Callable[[Row], Row]:
+        return converter((self.parent or self).table, self.table)
+
+    @cached_property
+    def _to_parent(self) -> Callable[[Row], Row]:
+        return converter(self.table, (self.parent or self).table)
+
+
+def forest(catalog: Catalog) -> Mapping[RelationKey, Node]:
+    """The nodes of all trees in the catalog."""
+    nodes: dict[RelationKey, Node] | None = catalog.derived.get(Node)
+    if nodes is None:
+        nodes = {key: Node(table) for key, table in catalog.tables.items() if table.partitioning or table.partition}
+        for node in nodes.values():
+            if node.table.partition is not None and (parent := nodes.get(node.table.partition.parent)) is not None:
+                node.parent = parent
+                parent._children.append(node)
+        catalog.derived[Node] = nodes
+    return nodes
+
+
+def node_of(table: Table, catalog: Catalog) -> Node:
+    """The node of any table. An ordinary table is a tree by itself."""
+    return forest(catalog).get(table.key) or Node(table)
+
+
+def with_partitions(table: Table, tables: TableNames) -> list[Table]:
+    """The table and all tables below it. The statement depends on all of them."""
+    return [tables.known(node.table.key) for node in node_of(table, tables.catalog).descendants()]
+
+
+def key_index(table: Table, keys: Sequence[str]) -> Index:
+    """An index with the columns of a partition key."""
+
+    def column(text: str) -> KeyColumn:
+        tree = parse_stored_expression(text)
+        ordinal = table.ordinal_of(tree.column) if isinstance(tree, ast.ColumnReference) else None
+        return KeyColumn(EXPRESSION, expression=text) if ordinal is None else KeyColumn(ordinal)
+
+    return Index(NO_ID, "", tuple(map(column, keys)))
+
+
+def ordinals_in(source: Table, target: Table) -> list[int]:
+    """For each column of `target`, the ordinal of the column with the same name in `source`."""
+    ordinals = {column.name: ordinal for ordinal, column in enumerate(source.columns)}
+    return [ordinals[column.name] for column in target.columns]
+
+
+def converter(source: Table, target: Table) -> Callable[[Row], Row]:
+    """A function from a row of one table of a tree to the same row in another."""
+    ordinals = ordinals_in(source, target)
+    return tuple if ordinals == sorted(ordinals) else picker(ordinals)
+
+
+def picker(ordinals: Sequence[int]) -> Callable[[Row], Row]:
+    """A function that returns these values of a row."""
+    return itemgetter(*ordinals) if len(ordinals) > 1 else itemgetter(slice(ordinals[0], ordinals[0] + 1))
+
+
+def read_definition(table: Table, transaction: Transaction) -> None:
+    """Make the transaction conflict with changes of a table that its statement has come to use."""
+    if transaction.record_reads:
+        transaction.reads.add_key(table_record_key(table.key, transaction.database))
