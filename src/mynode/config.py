@@ -19,11 +19,11 @@
 | `heartbeat_ticks` | `MYNODE_HEARTBEAT_TICKS` | ticks between a leader's heartbeats | 2 |
 | `election_ticks` | `MYNODE_ELECTION_TICKS` | ticks without a leader before an election | 20 |
 | `lease_reads` | `MYNODE_LEASE_READS` | faster reads by leader leases; see docs/operations.md | false |
-| `idle_in_transaction_timeout_s` | `MYNODE_IDLE_IN_TRANSACTION_TIMEOUT_S` | limit for idle, writing transactions | 60 |
+| `idle_in_transaction_timeout_s` | `MYNODE_IDLE_IN_TRANSACTION_TIMEOUT_S` | for idle writers; 0 for none | 0 |
 | `checkpoint_entries` | `MYNODE_CHECKPOINT_ENTRIES` | log entries between checkpoints, and kept behind them | 50000 |
 | `log_segment_bytes` | `MYNODE_LOG_SEGMENT_BYTES` | maximum length of a segment of the raft log | 67108864 |
 | `statement_timeout_s` | `MYNODE_STATEMENT_TIMEOUT_S` | limit for each statement; 0 for none | 0 |
-| `view_timeout_s` | `MYNODE_VIEW_TIMEOUT_S` | how long a transaction or query can read old versions | 300 |
+| `view_timeout_s` | `MYNODE_VIEW_TIMEOUT_S` | how long a query can read one version; 0 for no limit | 0 |
 | `max_memory` | `MYNODE_MAX_MEMORY` | for the node's process: `2GiB`, or `50%` of the machine's memory | `75%` |
 | `log_min_duration_ms` | `MYNODE_LOG_MIN_DURATION_MS` | log statements that take at least this long; -1 for none | -1 |
 | `otlp_traces_url` | `MYNODE_OTLP_TRACES_URL` | where to send traces for OpenTelemetry; see docs/console.md | |
@@ -56,7 +56,7 @@ LogFormat: TypeAlias = Literal["auto", "console", "logfmt", "json"]
 
 
 _NodeNumber: TypeAlias = Annotated[int, Meta(ge=1, le=limits.MAX_NODE_ID)]
-_Seconds: TypeAlias = Annotated[float, Meta(gt=0, le=86_400)]
+_Seconds: TypeAlias = Annotated[float, Meta(ge=0, le=86_400)]
 
 
 def _members(value: object) -> dict[NodeId, Address]:
@@ -137,11 +137,11 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     heartbeat_ticks: Annotated[int, Meta(ge=1, le=1_000)] = limits.HEARTBEAT_TICKS
     election_ticks: Annotated[int, Meta(ge=3, le=10_000)] = limits.ELECTION_TICKS
     lease_reads: bool = False
-    idle_in_transaction_timeout_s: _Seconds = limits.IDLE_IN_TRANSACTION_TIMEOUT_S
+    idle_in_transaction_timeout_s: _Seconds = 0
     checkpoint_entries: Annotated[int, Meta(ge=1)] = limits.CHECKPOINT_ENTRIES
     log_segment_bytes: Annotated[int, Meta(ge=4 * limits.KIB, lt=limits.MAX_LOG_BYTES)] = limits.SEGMENT_BYTES
-    statement_timeout_s: Annotated[float, Meta(ge=0, le=86_400)] = 0
-    view_timeout_s: _Seconds = limits.VIEW_TIMEOUT_S
+    statement_timeout_s: _Seconds = 0
+    view_timeout_s: _Seconds = 0
     max_memory: int = msgspec.field(default_factory=_memory)
     log_min_duration_ms: Annotated[int, Meta(ge=-1)] = -1
     otlp_traces_url: Annotated[str, Meta(pattern=r"^https?://\S+\Z")] | None = None

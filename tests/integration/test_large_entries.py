@@ -14,7 +14,7 @@ from mynode.actors.protocol import (
     RAFT_INBOX,
     STATE_INBOX,
     ApplyEntries,
-    BeginCheckpoint,
+    BetweenEntries,
     MachineStatusAsk,
     OpenViews,
     RaftMessage,
@@ -93,7 +93,7 @@ async def test_views_asks_and_checkpoints_wait_for_the_end_of_the_entry(monkeypa
         nursery.start_soon(node.actor.run)
         await node.inbox.send(ApplyEntries((large_entry(1),), {1: outcome}, tell=False))
         await node.paused.wait()
-        for message in (OpenViews(1, [view]), MachineStatusAsk(status), BeginCheckpoint(begin, begun)):
+        for message in (OpenViews(1, [view]), MachineStatusAsk(status), BetweenEntries(begin, begun)):
             assert node.inbox.post(message)
         pauses = 0
         while node.newest.at_least(1) is None:

@@ -11,15 +11,16 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from mynode.actors.plumbing import open_session
 from mynode.actors.plumbing.open_session import Timeouts
 from mynode.base.errors import QueryCanceledError, SnapshotTooOldError
-from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.session.api import StatementRequest, TransactionStatus
 from mynode.storage.nodes import Epoch
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 VIEW_S = 20
+IDLE_S = 60
 ROWS = 40_000
 """More than a connection's queue takes of them."""
 
@@ -27,7 +28,7 @@ ROWS = 40_000
 @asynccontextmanager
 async def opened(*, size: int = 1, statement_s: float = 0) -> AsyncIterator[tuple[InProcessCluster, SqlClient]]:
     async with trio.open_nursery() as nursery:
-        timeouts = Timeouts(statement_s=statement_s, view_s=VIEW_S)
+        timeouts = Timeouts(IDLE_S, statement_s=statement_s, view_s=VIEW_S)
         cluster = InProcessCluster(size, seed=1, nursery=nursery, timeouts=timeouts)
         await cluster.start_all()
         client = SqlClient(cluster.nodes[await cluster.leader()])
@@ -72,7 +73,7 @@ async def test_who_only_read_may_be_idle_and_who_wrote_hears_of_it(autojump_cloc
             await client.execute("BEGIN")
             assert await client.execute("SELECT value FROM t WHERE id = 0") == [(0,)]
         await other.execute("INSERT INTO t VALUES (1, 1)")
-        await trio.sleep(IDLE_IN_TRANSACTION_TIMEOUT_S + 1)
+        await trio.sleep(IDLE_S + 1)
         await writer.execute("INSERT INTO t VALUES (2, 2)")
         assert await reader.execute("SELECT id FROM t") == [(0,), (2,)], "what it had read is unchanged"
         await reader.execute("INSERT INTO t VALUES (1, 10)")
@@ -83,7 +84,10 @@ async def test_who_only_read_may_be_idle_and_who_wrote_hears_of_it(autojump_cloc
         assert await other.execute("SELECT value FROM t WHERE id = 1") == [(10,)]
 
 
-async def test_a_view_that_the_history_no_longer_holds_is_gone(autojump_clock: MockClock) -> None:
+async def test_the_history_is_kept_for_a_transaction_unless_its_client_stays_silent(
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(open_session, "IDLE_HOLD_S", IDLE_S)
     async with opened() as (cluster, writer):
         reader = SqlClient(cluster.nodes[1])
         await writer.execute("ALTER SYSTEM SET history_retention = 1000")
@@ -92,9 +96,10 @@ async def test_a_view_that_the_history_no_longer_holds_is_gone(autojump_clock: M
         for number in range(1_001):
             await writer.execute("UPDATE t SET value = ? WHERE id = 0", number)
         await trio.sleep(VIEW_S)
-        for sql in ("SELECT value FROM t", "SELECT 1"):
-            with pytest.raises(SnapshotTooOldError):
-                await reader.execute(sql)
+        assert await reader.execute("SELECT value FROM t") == [(0,)]
+        await trio.sleep(2 * IDLE_S)
+        with pytest.raises(SnapshotTooOldError):
+            await reader.execute("SELECT value FROM t")
         await reader.execute("ROLLBACK")
         assert await reader.execute("SELECT value FROM t") == [(1_000,)]
 
@@ -110,8 +115,8 @@ async def test_a_query_whose_client_does_not_read_ends_and_lets_go_of_its_view(a
         reader.connection.submit([request])
         try:
             await trio.sleep(VIEW_S - 1)
-            cluster.engines[1].checkpoint()
             await writer.execute("UPDATE t SET value = 1 WHERE id = 0")
+            cluster.engines[1].checkpoint()
             assert is_held(epoch)
             await trio.sleep(2)
             assert not is_held(epoch), "nobody has read the error yet"

@@ -10,9 +10,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from mynode.actors.plumbing.open_session import Timeouts
 from mynode.base.errors import NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import NodeId
-from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S
 from mynode.base.sql_errors import (
     DivisionByZeroError,
     FeatureNotSupportedError,
@@ -26,6 +26,7 @@ from mynode.client.retry import SILENT_HINT
 from mynode.client.session import Session
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
+IDLE_S = 60
 ACCOUNTS = 10
 BALANCE = 100
 
@@ -34,7 +35,7 @@ BALANCE = 100
 async def bank(size: int, *, seed: int = 1) -> AsyncIterator[InProcessCluster]:
     """A cluster with accounts 0 to 9 of 100 each."""
     async with trio.open_nursery() as nursery:
-        cluster = InProcessCluster(size, seed=seed, nursery=nursery)
+        cluster = InProcessCluster(size, seed=seed, nursery=nursery, timeouts=Timeouts(IDLE_S))
         await cluster.start_all()
         client = SqlClient(cluster.nodes[await cluster.leader()])
         await client.execute("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
@@ -105,13 +106,13 @@ async def test_an_idle_transaction_ends_and_a_busy_one_does_not(autojump_clock: 
         client = SqlClient(cluster.nodes[1])
         await client.execute("BEGIN")
         for _ in range(3):
-            await trio.sleep(IDLE_IN_TRANSACTION_TIMEOUT_S - 1)
+            await trio.sleep(IDLE_S - 1)
             await client.execute("UPDATE account SET balance = 0 WHERE id = 0")
-        await trio.sleep(IDLE_IN_TRANSACTION_TIMEOUT_S + 1)
+        await trio.sleep(IDLE_S + 1)
         with pytest.raises(IdleInTransactionTimeoutError):
             await client.execute("COMMIT")
         assert await balance_of(cluster, 0) == BALANCE
-        await trio.sleep(2 * IDLE_IN_TRANSACTION_TIMEOUT_S)
+        await trio.sleep(2 * IDLE_S)
         await client.execute("SELECT 1")
 
 

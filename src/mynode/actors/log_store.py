@@ -152,6 +152,8 @@ class LogStoreActor:
         first = cut.first_wanted if self._log.size_bytes() <= MAX_LOG_BYTES else cut.first_kept
         before = self._log.first_index
         await self._run_blocking(lambda: self._log.truncate_front(first))
+        if self._log.size_bytes() > cut.margin_bytes:
+            await self._run_blocking(lambda: self._log.shrink(cut.first_needed, cut.margin_bytes))
         if self._log.first_index > before:
             await self._raft.send(Compacted(self._log.first_index))
 

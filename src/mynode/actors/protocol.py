@@ -48,7 +48,7 @@ from mynode.actors.plumbing.ports import PeerMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
-from mynode.base.limits import MAX_SESSIONS, PEER_INBOX_MESSAGES
+from mynode.base.limits import MAX_LOG_MARGIN_BYTES, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
@@ -150,10 +150,14 @@ class DiskFull(Frozen):
 
 
 class CheckpointDone(Frozen):
-    """From checkpointer: the state up to `index` is durable. This node needs the log only after `log_needed_after`."""
+    """From checkpointer: the state up to `index` is durable. This node needs the log only after `log_needed_after`.
+
+    Entries that no node is known to need are worth keeping while the log has at most `margin_bytes`.
+    """
 
     index: LogIndex
     log_needed_after: LogIndex
+    margin_bytes: int = MAX_LOG_MARGIN_BYTES
 
 
 class Applied(Frozen):
@@ -239,14 +243,21 @@ class LogStatusAsk(Frozen):
 
 
 class CutLog(Frozen):
-    """From raft: delete entries before `first_wanted` or, if the log exceeds `limits.MAX_LOG_BYTES`, before
-    `first_kept`.
+    """From raft: delete the entries before `first_wanted`, and more if the log is long.
+
+    | entries before | are needed by                             | and are deleted                          |
+    |----------------|-------------------------------------------|------------------------------------------|
+    | `first_wanted` | nobody                                    | always                                   |
+    | `first_needed` | perhaps a follower that is away           | while the log exceeds `margin_bytes`     |
+    | `first_kept`   | a slow follower, but not this node        | if it exceeds `limits.MAX_LOG_BYTES`     |
 
     Answered with `Compacted` if anything was deleted. Only whole segments are deleted.
     """
 
     first_wanted: LogIndex
     first_kept: LogIndex
+    first_needed: LogIndex = 0
+    margin_bytes: int = MAX_LOG_MARGIN_BYTES
 
 
 class FinishInstall(Frozen):
@@ -261,8 +272,14 @@ LogMessage: TypeAlias = AppendPersists | Load | LogStatusAsk | CutLog | FinishIn
 
 # --- to checkpointer -------------------------------------------------------------------------------------------------
 
-PagesMessage: TypeAlias = LoadSnapshot | StoreSnapshotChunk | InstallSnapshot
-"""Effects of the raft core, answered with its events `SnapshotLoaded`, `SnapshotStored` and `SnapshotInstalled`."""
+
+class LookAtPages(Frozen):
+    """Ends the checkpointer's wait, because a compaction is wanted. It is dropped if the inbox is full."""
+
+
+PagesMessage: TypeAlias = LoadSnapshot | StoreSnapshotChunk | InstallSnapshot | LookAtPages
+"""The first three are effects of the raft core, answered with its events `SnapshotLoaded`, `SnapshotStored` and
+`SnapshotInstalled`."""
 
 
 # --- to state_machine ------------------------------------------------------------------------------------------------
@@ -303,14 +320,15 @@ class ReplaceMachine(Frozen):
     done: trio.Event
 
 
-class BeginCheckpoint(Frozen):
-    """From checkpointer: call `begin` while no entry is partly applied, then set `done`."""
+class BetweenEntries(Frozen):
+    """From checkpointer: call `work` while no entry is partly applied, then set `done`. It may move records to other
+    pages, but changes none."""
 
-    begin: Callable[[], None]
+    work: Callable[[], None]
     done: trio.Event
 
 
-StateMessage: TypeAlias = ApplyEntries | OpenViews | RefuseViews | MachineStatusAsk | ReplaceMachine | BeginCheckpoint
+StateMessage: TypeAlias = ApplyEntries | OpenViews | RefuseViews | MachineStatusAsk | ReplaceMachine | BetweenEntries
 
 
 # --- to locks --------------------------------------------------------------------------------------------------------

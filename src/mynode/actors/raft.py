@@ -426,11 +426,10 @@ class RaftActor:
         """After a checkpoint, delete the log entries that this node does not need and others are unlikely to."""
         index, kept_after = checkpoint.index, checkpoint.log_needed_after
         self._checkpoint = None
-        wanted_after = min(kept_after, index - self._log_margin_entries)
         others_want_after = self._core.log_wanted_after
-        if others_want_after is not None:
-            wanted_after = min(wanted_after, others_want_after)
-        self._loads.append(CutLog(wanted_after + 1, kept_after + 1))
+        needed_after = kept_after if others_want_after is None else min(kept_after, others_want_after)
+        wanted_after = min(needed_after, index - self._log_margin_entries)
+        self._loads.append(CutLog(wanted_after + 1, kept_after + 1, needed_after + 1, checkpoint.margin_bytes))
 
     def _hand_to_checkpointer(self) -> None:
         """Send work to checkpointer, after the entries for state_machine. If its inbox is full, try again as above."""

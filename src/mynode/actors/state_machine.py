@@ -15,7 +15,7 @@ from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import (
     Applied,
     ApplyEntries,
-    BeginCheckpoint,
+    BetweenEntries,
     MachineStatusAsk,
     OpenViews,
     RaftMessage,
@@ -100,8 +100,9 @@ class StateMachineActor:
                 self._listeners.end_all("the node fell behind, and has caught up from a snapshot")
                 self._newest.show(machine.view())
                 done.set()
-            case BeginCheckpoint(begin, done):
-                begin()
+            case BetweenEntries(work, done):
+                work()
+                self._newest.show(self._machine.view())
                 done.set()
             case _:
                 assert_never(message)

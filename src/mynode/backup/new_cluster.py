@@ -17,6 +17,7 @@ import shutil
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from mynode.base.disk import Disk, durable
@@ -27,10 +28,12 @@ from mynode.base.limits import MIB
 from mynode.raft.effects import HardState, Persist
 from mynode.storage.data_directory import UNFINISHED, DataDirectory
 from mynode.storage.incoming_snapshot import INSTALL_NAME, finish_install
+from mynode.storage.nodes import Record
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME, META_PAGES, PAGE_BYTES
 from mynode.storage.pages.page_file import PageFile
 from mynode.storage.raft_log import RaftLog
+from mynode.storage.tree import Tree
 
 _STEP_BYTES: Final = 16 * MIB
 """After this many bytes, the tree is written to disk, so that it need not fit in memory."""
@@ -103,19 +106,34 @@ def _begin_log(path: Path, node_id: NodeId, cluster_id: str) -> None:
 def write_tree(disk: Disk, state: Iterable[tuple[bytes, bytes]], version: Version) -> None:
     """Write a page file with these records, all of this version. Raises `DiskError`."""
     with closing(PageEngine.open(disk, cache_bytes=_CACHE_BYTES)) as engine:
-        editor, step, size = engine.tree.edit(), 0, 0
-        for key, value in state:
-            editor.put(key, version, value)
-            size += len(key) + len(value)
-            if size > _STEP_BYTES:
-                step, size = step + 1, 0
-                engine.adopt(editor.commit(), step)
-                engine.checkpoint()
-                editor = engine.tree.edit()
-        engine.adopt(editor.commit(), version, _TERM)
+        _fill(engine, ((key, (version, value)) for key, value in state))
+        engine.adopt(engine.tree, version, _TERM)
         engine.checkpoint()
     with closing(disk.open(FILE_NAME)) as file:
         # The file has two checkpoints, and the older one has only a part of the records.
         newest = PageFile(file).newest_meta()
         file.write((newest.checkpoint + 1) % META_PAGES * PAGE_BYTES, bytes(PAGE_BYTES))
         file.sync()
+
+
+@contextmanager
+def scratch_tree(directory: Path, records: Iterable[tuple[bytes, Record]]) -> Iterator[Tree]:
+    """A tree of these records that need not fit in memory. Its file is in `directory` until the block ends."""
+    with (
+        TemporaryDirectory(dir=directory) as scratch,
+        closing(PageEngine.open(RealDisk(Path(scratch)), cache_bytes=_CACHE_BYTES)) as engine,
+    ):
+        _fill(engine, records)
+        yield engine.tree
+
+
+def _fill(engine: PageEngine, records: Iterable[tuple[bytes, Record]]) -> None:
+    editor, size = engine.tree.edit(), 0
+    for key, (version, value) in records:
+        editor.put(key, version, value)
+        size += len(key) + len(value or b"")
+        if size > _STEP_BYTES:
+            engine.adopt(editor.commit(), engine.applied_index + 1)
+            engine.checkpoint()
+            editor, size = engine.tree.edit(), 0
+    engine.adopt(editor.commit(), engine.applied_index)

@@ -179,39 +179,39 @@ MAX_UNSENT_BYTES: Final = 16 * MIB
 """Unsent data of one connection. A client that sends more requests without reading the answers is disconnected."""
 KEEPALIVE_S: Final = 4
 """A connection is pinged after this much silence, and closed after three times as much."""
+DEAD_CLIENT_S: Final = 60
+"""A connection whose other machine does not answer TCP's probes is closed after this time."""
 SESSION_INBOX: Final = 32
 """Waiting statements of one session, which runs one at a time."""
 CONNECTION_OUTBOX_REPLIES: Final = 128
 """Waiting replies of one client connection. If there are more, its sessions wait."""
 CONNECTION_OUTBOX_PARTS: Final = 4
 """How many of these can be parts of larger results; each is as large as a batch or a row."""
-IDLE_IN_TRANSACTION_TIMEOUT_S: Final = 60
-"""A transaction with writes is rolled back after its client has been idle for this long."""
 DEFAULT_STATEMENT_TIMEOUT_S: Final = 30
-VIEW_TIMEOUT_S: Final = 300
-"""The maximum age of a read view. After that, the statement that uses it ends; an idle transaction gets a new view."""
+IDLE_VIEW_S: Final = 60
+"""An idle transaction releases its read view after this time. Its next statement gets the same data back."""
 
 # --- replicated state -----------------------------------------------------------------------------------------------
 # These decide what entries do, so they must be the same on all nodes. Changing one changes the state machine.
 MAX_OUTCOMES: Final = 100_000
 """The number of sessions whose last outcome the replicated outcome table keeps."""
 RETENTION_ENTRIES: Final = 100_000
-"""Tombstones are kept for this many log entries, and transactions with an older view abort. ALTER SYSTEM can change
-this number; see `mvcc.retention`."""
+"""History is kept for this many log entries, unless ALTER SYSTEM sets `history_retention`; see `mvcc.retention`."""
 MIN_RETENTION_ENTRIES: Final = 1_000
 MAX_RETENTION_ENTRIES: Final = 1_000_000
-"""The range for ALTER SYSTEM. The minimum leaves transactions time to finish; the maximum bounds the memory."""
-HISTORY_RECORDS: Final = 200_000
-"""How many overwritten or deleted records are kept for `AS OF SYSTEM TIME`, if the retention is RETENTION_ENTRIES. For
-other retentions, the number is in proportion."""
-HISTORY_VALUE_BYTES: Final = 64 * KIB
-"""Longer values are not kept when they are replaced, so their past cannot be read."""
+MAX_RETENTION_S: Final = 365 * 86_400
 TIME_SAMPLE_MS: Final = 100
 """The precision with which past versions are found by time."""
-TOMBSTONES_PER_ENTRY: Final = 32
-"""Applying an entry removes at most this many old tombstones, so that a huge delete does not delay later entries."""
-GARBAGE_PER_ENTRY: Final = 32
-"""Applying an entry removes at most this many keys of dropped tables and indexes."""
+
+# --- garbage --------------------------------------------------------------------------------------------------------
+COUNTED_RETENTION_S: Final = 86_400
+"""History that is counted in entries expires after this time at the latest. Otherwise a quiet cluster would keep it."""
+IDLE_HOLD_S: Final = 3_600
+"""A transaction keeps what it needs from being collected, unless its client has been silent for this long."""
+COLLECT_INTERVAL_S: Final = 5
+"""How often the leader looks for garbage."""
+COLLECT_STEP_LEAVES: Final = 256
+"""The leaves that one step of collection or compaction reads or drops. That takes about 10 ms."""
 
 # --- memory ---------------------------------------------------------------------------------------------------------
 MIN_MEMORY_BYTES: Final = 256 * MIB
@@ -276,6 +276,9 @@ SEGMENT_BYTES: Final = 64 * MIB
 """A segment is closed once it is at least this long."""
 MAX_LOG_BYTES: Final = 1024 * MIB
 """If the log is longer, all entries before the checkpoint are deleted; followers that need them get a snapshot."""
+MIN_LOG_MARGIN_BYTES: Final = 4 * MIB
+MAX_LOG_MARGIN_BYTES: Final = 256 * MIB
+"""Entries that no node is known to need are kept only while the log is shorter than a snapshot, within these bounds."""
 SEGMENT_RESERVE_BYTES: Final = 64 * KIB
 """How far the newest segment's file is filled with zeros in advance."""
 

@@ -9,6 +9,7 @@
 |        | routines, triggers, composite types (`relation.routines`)   |
 |        | constraint modes, view options (`relation.catalog_codec`)   |
 |        | inverted indexes, extensions (`relation.extensions`)        |
+|        | collections of garbage, chained history (`mvcc.past`)       |
 
 While nodes are upgraded one by one, some of them still run the old program. So each node tells the others its format,
 and writes nothing into the log that one of them cannot read. For format 3, `actors.auxiliary.formats` decides.

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mynode.backup.chain import open_backups
 from mynode.backup.format import Title
-from mynode.backup.new_cluster import make_nodes, new_directory
+from mynode.backup.new_cluster import make_nodes, new_directory, scratch_tree
 from mynode.base.errors import ConfigError
 from mynode.base.ids import Version
 from mynode.base.process.exit_codes import EXIT_DONE
@@ -19,9 +19,10 @@ from mynode.cluster.directory import local_members, write_cluster_file
 from mynode.cluster.progress import Progress
 from mynode.machine.succession import first_version, inherited
 from mynode.mvcc import keyspace
-from mynode.mvcc.history import HistoricView, historic_view, horizon, version_at
-from mynode.mvcc.retention import watermark
+from mynode.mvcc.history import HORIZON_KEY, historic_view, history_key, horizon, version_at
+from mynode.mvcc.retention import RETENTION_KEY, watermark
 from mynode.mvcc.view import ReadView
+from mynode.storage.data_directory import UNFINISHED
 from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree
 from mynode.values.datetime_texts import parse_timestamptz
@@ -43,12 +44,11 @@ def restore(paths: Sequence[Path], directory: Path, nodes: int, at: str | None) 
     with open_backups(paths) as backups:
         titles = [backup.title for backup in backups]
     used = paths if time_ms is None else paths[: _first_since(time_ms, titles)]
-    past = None if time_ms is None else _past(used, time_ms)
+    then = None if time_ms is None else _version_at(used, time_ms)
     with open_backups(used) as backups:
-        records = backups[-1].records()
-        if past is not None:
-            records = ((key, past.record_at(key, record)) for key, record in records)
-        make_cluster(directory, nodes, records, backups[-1].title.version)
+        version = backups[-1].title.version
+        records = backups[-1].records() if then is None else _records_at(used, then, directory / UNFINISHED)
+        make_cluster(directory, nodes, records, version)
     time = datetime.fromtimestamp((time_ms or titles[-1].time_ms) / 1000, UTC)
     sys.stdout.write(f"{directory}: a new cluster with the data as of {time:%Y-%m-%d %H:%M:%S} UTC\n")
     return EXIT_DONE
@@ -95,19 +95,29 @@ def _first_since(time_ms: int, titles: Sequence[Title]) -> int:
     raise ConfigError("the newest backup was made before the time that --at names", hint="Leave --at out.")
 
 
-def _past(paths: Sequence[Path], time_ms: int) -> HistoricView:
-    """A view that knows what the records were at that time. It has only the state machine's own records."""
+def _version_at(paths: Sequence[Path], time_ms: int) -> Version:
+    """The newest version at that time. Raises `ConfigError` if the history does not have it."""
     with open_backups(paths) as backups:
-        version = backups[-1].title.version
         editor = Tree.empty().edit()
         for key, (written, value) in backups[-1].records():
-            if key >= keyspace.MACHINE:
+            if HORIZON_KEY <= key <= RETENTION_KEY:
                 editor.put(key, written, value)
-    view = ReadView(version, editor.commit())
+        view = ReadView(backups[-1].title.version, editor.commit())
     then = version_at(view, time_ms)
     if then is None or then < max(watermark(view), horizon(view.tree)):
         raise ConfigError(
             f"{paths[-1]} does not go back to the time that --at names",
             hint="A backup includes only the history that the cluster kept for AS OF SYSTEM TIME.",
         )
-    return historic_view(view, then)
+    return then
+
+
+def _records_at(paths: Sequence[Path], then: Version, scratch: Path) -> Iterator[tuple[bytes, Record]]:
+    """The records as of a version. The history since then is put into a file in `scratch`, to look keys up."""
+    with open_backups(paths) as history, open_backups(paths) as backups:
+        first = history_key(then + 1)
+        needed = ((key, record) for key, record in history[-1].records() if key == RETENTION_KEY or key >= first)
+        with scratch_tree(scratch, needed) as tree:
+            past = historic_view(ReadView(history[-1].title.version, tree), then)
+            for key, record in backups[-1].records():
+                yield key, record if key >= keyspace.MACHINE else past.record_at(key, record)

@@ -21,7 +21,7 @@ import errno
 import socket
 import ssl
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from random import SystemRandom
 from typing import Final
@@ -33,7 +33,7 @@ from mynode.actors.plumbing.logins import Authentication, Logins
 from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
 from mynode.base.address import Address
 from mynode.base.errors import AddressNotYetFreeError, ConfigError
-from mynode.base.limits import MAX_UNKNOWN_CONNECTIONS
+from mynode.base.limits import DEAD_CLIENT_S, MAX_UNKNOWN_CONNECTIONS
 from mynode.base.process.forks import keep_from_children
 from mynode.base.process.open_files import connections_per_protocol
 from mynode.base.security.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
@@ -169,6 +169,7 @@ class _Port:
     async def serve(self, stream: trio.SocketStream) -> None:
         """Serve one connection, or hand it to gRPC. Errors end this connection, never the server."""
         keep_from_children(stream.socket)
+        _notice_dead_client(stream)
         first = b""
         try:
             with self._waiting():
@@ -268,3 +269,16 @@ async def _listen(address: Address) -> list[trio.SocketListener]:
                 f"cannot listen on {address}: the port is in use", hint="Is another node running there?"
             ) from error
         raise ConfigError(f"cannot listen on {address}: {error.strerror}") from error
+
+
+def _notice_dead_client(stream: trio.SocketStream) -> None:
+    """Have the kernel probe a silent connection. A client whose machine is gone would keep its locks forever."""
+    with suppress(OSError):  # It is closed already.
+        stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name, value in (
+            ("TCP_KEEPIDLE", DEAD_CLIENT_S // 2),
+            ("TCP_KEEPINTVL", DEAD_CLIENT_S // 6),
+            ("TCP_KEEPCNT", 3),
+        ):
+            if hasattr(socket, name):
+                stream.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)

@@ -6,9 +6,10 @@ A command is a msgpack array that begins with a tag:
 |-----|-------------|------------------------------------------------------------------------|
 | 1   | transaction | session, sequence, floor, view, reads, writes, result, [parts]         |
 | 2   | batch       | view, reads, writes, requests                                          |
-| 3   | retain      | session, sequence, floor, entries, result                              |
+| 3   | retain      | session, sequence, floor, entries, result, [age_s]                     |
 | 4   | draw        | session, sequence, floor, counter, count                               |
 | 5   | part        | writes                                                                 |
+| 6   | collect     | [watermark, ranges, tombstones]; see `mvcc.garbage`                    |
 
 | element     | type                                                                                        |
 |-------------|---------------------------------------------------------------------------------------------|
@@ -41,13 +42,20 @@ from msgspec import Meta
 from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
-from mynode.base.limits import MAX_COUNTER_BLOCK, MAX_KEY_BYTES, MAX_RETENTION_ENTRIES, MAX_TRANSACTION_BYTES
+from mynode.base.limits import (
+    MAX_COUNTER_BLOCK,
+    MAX_KEY_BYTES,
+    MAX_RETENTION_ENTRIES,
+    MAX_RETENTION_S,
+    MAX_TRANSACTION_BYTES,
+)
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import keyspace
+from mynode.mvcc.garbage import Collection
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.writeset import Write
 
-_LAST_TAG: Final = 5
+_LAST_TAG: Final = 6
 _Positive: TypeAlias = Annotated[int, Meta(ge=1, le=2**63 - 1)]
 _Session: TypeAlias = Annotated[SessionId, Meta(min_length=16, max_length=16)]
 _Reads: TypeAlias = tuple[list[bytes], list[bytes | None], list[bytes]]
@@ -100,12 +108,13 @@ class BatchCommand(Frozen):
     requests: tuple[Request, ...]
 
 
-class RetainCommand(Frozen, tag=3):
+class RetainCommand(Frozen, tag=3, omit_defaults=True):
     """Change how much history is kept; see `mvcc.retention`.
 
     Attributes:
         session, sequence, floor, result: as in `TransactionCommand`.
         entries: the new length of the history, in log entries.
+        age_s: its length in seconds instead, unless this is 0.
     """
 
     session: _Session
@@ -113,6 +122,13 @@ class RetainCommand(Frozen, tag=3):
     floor: Version
     entries: Annotated[int, Meta(ge=1, le=MAX_RETENTION_ENTRIES)]
     result: bytes
+    age_s: Annotated[int, Meta(ge=0, le=MAX_RETENTION_S)] = 0
+
+
+class CollectCommand(Frozen, tag=6):
+    """Move the watermark and remove garbage. It belongs to no session, because applying it twice does no harm."""
+
+    collection: Collection
 
 
 class DrawCommand(Frozen, tag=4):
@@ -145,7 +161,7 @@ class PartCommand(Frozen):
     writes: tuple[Write, ...]
 
 
-Command: TypeAlias = TransactionCommand | BatchCommand | RetainCommand | DrawCommand | PartCommand
+Command: TypeAlias = TransactionCommand | BatchCommand | RetainCommand | DrawCommand | PartCommand | CollectCommand
 
 
 class _FlatTransaction(Frozen, tag=1):
@@ -170,7 +186,9 @@ class _FlatPart(Frozen, tag=5):
     writes: list[bytes | None]
 
 
-_DECODER: Final = msgspec.msgpack.Decoder(_FlatTransaction | _FlatBatch | RetainCommand | DrawCommand | _FlatPart)
+_DECODER: Final = msgspec.msgpack.Decoder(
+    _FlatTransaction | _FlatBatch | RetainCommand | DrawCommand | _FlatPart | CollectCommand
+)
 
 
 def encode_command(command: Command) -> bytes:
@@ -186,7 +204,7 @@ def encode_command(command: Command) -> bytes:
             fields = [1, session, sequence, floor, *_transaction(command), result, *parts]
         case BatchCommand(requests=requests):
             fields = [2, *_transaction(command), requests]
-        case RetainCommand() | DrawCommand():
+        case RetainCommand() | DrawCommand() | CollectCommand():
             fields = command
         case PartCommand(writes):
             fields = [5, list(chain.from_iterable(writes))]
@@ -236,7 +254,7 @@ def decode_command(payload: bytes) -> Command:
             return BatchCommand(flat.view, _read_set(*flat.reads), _writes(flat.writes), flat.requests)
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
-        case RetainCommand():
+        case RetainCommand() | CollectCommand():
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
             return flat

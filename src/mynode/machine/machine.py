@@ -13,9 +13,10 @@ from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import invariant
-from mynode.base.limits import APPLY_STEP_BYTES, APPLY_STEP_WRITES, HISTORY_RECORDS, MAX_OUTCOMES, RETENTION_ENTRIES
+from mynode.base.limits import APPLY_STEP_BYTES, APPLY_STEP_WRITES, MAX_OUTCOMES, RETENTION_ENTRIES
 from mynode.machine.commands import (
     BatchCommand,
+    CollectCommand,
     DrawCommand,
     PartCommand,
     RetainCommand,
@@ -26,10 +27,7 @@ from mynode.machine.outcomes import Committed, Conflicted, Outcome, OutcomeTable
 from mynode.mvcc import keyspace
 from mynode.mvcc.counters import drawn
 from mynode.mvcc.gaps import Gaps
-from mynode.mvcc.garbage import Garbage
-from mynode.mvcc.history import History
-from mynode.mvcc.retention import Retention, put_retention, retention_of
-from mynode.mvcc.tombstones import Tombstones
+from mynode.mvcc.past import Past
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
@@ -61,10 +59,7 @@ class Machine:
     Args:
         engine: holds the tree. The first entry to be applied is the one after its `applied_index`.
         max_outcomes: how many sessions the outcome table keeps.
-        retention_entries: how many entries old a transaction's view may be when the transaction is applied. A
-            `RetainCommand` can change this.
-        history_records: how many overwritten or deleted values are kept with this many `retention_entries`. If a
-            command changes that number, this one changes in proportion.
+        retention_entries, history_records: see `Past`.
 
     These numbers must be the same on all nodes, at all times.
 
@@ -73,15 +68,10 @@ class Machine:
     """
 
     __slots__ = (
-        "_default_retention",
         "_engine",
         "_gaps",
-        "_garbage",
-        "_history",
-        "_history_records",
         "_outcomes",
-        "_retention",
-        "_tombstones",
+        "_past",
         "applied_index",
         "applying",
         "notifications",
@@ -93,17 +83,12 @@ class Machine:
         *,
         max_outcomes: int = MAX_OUTCOMES,
         retention_entries: int = RETENTION_ENTRIES,
-        history_records: int = HISTORY_RECORDS,
+        history_records: int | None = None,
     ) -> None:
         self._engine = engine
-        self._default_retention = Retention(retention_entries)
-        self._history_records = history_records
-        self._retention = retention_of(engine.tree, self._default_retention)
+        self._past = Past(engine.tree, retention_entries, history_records)
         self._outcomes = OutcomeTable(engine.tree, max_outcomes)
-        self._tombstones = Tombstones(engine.tree)
-        self._garbage = Garbage(engine.tree)
         self._gaps = Gaps()
-        self._history = History(engine.tree, limit=self._history_limit())
         self.applied_index: LogIndex = engine.applied_index
         self.applying: LogIndex = self.applied_index
         """The entry that is being applied, or was applied last. If `apply` raises, this is the entry that failed."""
@@ -145,12 +130,7 @@ class Machine:
             outcomes.append((yield from self._decide(editor, entry)) if entry.kind == EntryKind.COMMAND else None)
             if entry.kind == EntryKind.CONFIG:
                 membership = entry.payload
-            watermark = self._retention.watermark(entry.index)
-            if self._history.wants_sample(entry.time_ms):
-                yield from self._history.sample(editor, entry.index, entry.time_ms, watermark)
-            self._tombstones.collect(editor, watermark)
-            self._garbage.collect(editor, self._tombstones, watermark)
-            yield from self._history.collect(editor, entry.index, watermark)
+            yield from self._past.end_entry(editor, entry.index, entry.time_ms)
             last_index = entry.index
         self._engine.adopt(editor.commit(), last_index, entries[-1].term, membership, written_bytes=written_bytes)
         self.applied_index = last_index
@@ -164,9 +144,9 @@ class Machine:
         """Sizes for operators."""
         return MachineStatus(
             applied_index=self.applied_index,
-            watermark=self._retention.watermark(self.applied_index),
+            watermark=self._past.retention.watermark(self.applied_index),
             records=self._engine.tree.count,
-            tombstones=len(self._tombstones),
+            tombstones=self._past.tombstones,
             outcomes=len(self._outcomes),
             horizon=self._outcomes.horizon,
         )
@@ -177,14 +157,7 @@ class Machine:
         tree.check_invariants()
         invariant(self.applied_index == self._engine.applied_index, "index and tree are adopted in one step")
         self._outcomes.check_invariants(tree)
-        self._tombstones.check_invariants(tree)
-        self._garbage.check_invariants(tree)
-        self._history.check_invariants(tree)
-        invariant(self._retention == retention_of(tree, self._default_retention), "the retention matches the tree")
-        invariant(self._history.limit == self._history_limit(), "the history's limit matches the retention")
-
-    def _history_limit(self) -> int:
-        return self._history_records * self._retention.entries // self._default_retention.entries
+        self._past.check_invariants(tree)
 
     def _decide(self, editor: TreeEditor, entry: Entry) -> Generator[None, None, Outcome]:
         """Apply one command. An invalid command is refused; all nodes have the same bytes, so all of them refuse it.
@@ -201,6 +174,10 @@ class Machine:
             return (yield from self._apply_batch(editor, entry.index, command))
         if isinstance(command, PartCommand):
             return self._keep_part(editor, entry)
+        if isinstance(command, CollectCommand):
+            self._past.collect(editor, entry.index, command.collection)
+            yield
+            return Committed(entry.index, b"", replayed=False)
         return (yield from self._apply_once(editor, entry.index, command))
 
     def _apply_once(
@@ -216,10 +193,7 @@ class Machine:
                 if failure is not None:
                     return failure
             case RetainCommand(result=result):
-                # This entry and the following ones each remove a part of what is no longer kept.
-                self._retention = self._retention.changed(version, command.entries)
-                self._history.limit = self._history_limit()
-                put_retention(editor, version, self._retention)
+                self._past.retain(editor, version, command.entries, command.age_s)
             case DrawCommand():
                 record = editor.get(command.counter)
                 numbers = drawn(None if record is None else record[1], command.count)
@@ -253,14 +227,14 @@ class Machine:
         """Perform the command's writes if its reads are still valid; otherwise return the conflict or refusal."""
         if command.view >= version:
             return Refused.of(ProtocolViolationError("the command's view is newer than the command"))
-        if command.view < self._retention.watermark(version):
+        if command.view < self._past.retention.watermark(version):
             return Conflicted(b"")
         changed = conflict(editor, command.view, command.reads)
         if changed is not None:
             return Conflicted(changed)
         if isinstance(command, TransactionCommand) and command.parts:
             parts = tuple(map(_part_key, command.parts))
-            if any(editor.get(part) is None for part in parts):
+            if any(editor.get(part, False) is None for part in parts):
                 return Conflicted(b"")
             yield from self._write_parts(editor, version, parts)
         yield from self._write_in_steps(editor, version, command.writes)
@@ -299,9 +273,7 @@ class Machine:
             self._write(editor, version, writes[start : start + APPLY_STEP_WRITES])
 
     def _write(self, editor: TreeEditor, version: Version, writes: Sequence[Write]) -> None:
-        editor.put_all(writes, version, self._history.keep)
-        self._tombstones.follow(writes, version)
-        self._garbage.follow(writes, version)
+        self._past.write(editor, writes, version)
 
 
 def _part_key(index: LogIndex) -> bytes:

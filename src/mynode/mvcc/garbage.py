@@ -1,95 +1,205 @@
-"""Garbage collection of whole key ranges, which dropped tables and indexes leave behind.
+"""Garbage: what no version since the watermark needs. The leader finds it, and names it in entries of the log.
 
-One transaction cannot delete all rows of a big table. So DROP TABLE only notes that all keys with a certain prefix are
-garbage. The state machine then removes these keys from the tree, a few with each entry that it applies.
+| garbage                        | why it was kept                                         | how it is removed |
+|--------------------------------|---------------------------------------------------------|-------------------|
+| a dropped table or index       | to read the past                                        | by whole leaves   |
+| history, and samples of time   | to read the past                                        | by whole leaves   |
+| a tombstone                    | so that validation notices the deletion (`validation`)  | a leaf at a time  |
+
+DROP TABLE takes constant time: it only writes a **note** that all keys with a certain prefix are garbage.
 
 | key                          | value                                                              |
 |------------------------------|--------------------------------------------------------------------|
-| 05 prefix                    | empty; the record's version says when the keys became garbage      |
+| 05 prefix                    | empty, or `NEVER_VISIBLE`; its version is that of the drop         |
 
-For example, entry 500 drops table 7, and views are kept for 100 entries. Until entry 600, a transaction may still hold
-a view in which the table exists, so its rows stay. Then each entry removes up to `GARBAGE_PER_ENTRY` rows, and finally
-the note. Nobody writes new rows meanwhile, because table ids are never used again. (If a record is nevertheless newer
-than the watermark, collection waits for it, so that no conflict is forgotten.)
+Nobody writes such keys afterwards, because ids are never used again. If a record is nevertheless newer than the
+watermark, collection waits for it, so that no conflict is forgotten. The note goes last.
+
+`sweep` searches on the leader, outside the state machine, and divides the work into `Collection`s of a few
+milliseconds. `collect` applies one on every node. It decides for itself what in the named ranges is garbage, so a
+collection that comes late or twice is harmless. All nodes remove the same keys, whatever their pages look like.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Callable, Iterator
+from itertools import islice
+from typing import Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
-from mynode.base.invariant import invariant
-from mynode.base.limits import GARBAGE_PER_ENTRY
+from mynode.base.limits import COLLECT_STEP_LEAVES
 from mynode.mvcc import keyspace
-from mynode.mvcc.tombstones import Tombstones
+from mynode.mvcc.history import TIMES, TIMES_END, history_key
 from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.writeset import Write
-from mynode.storage.tree import Tree, TreeEditor
+from mynode.storage.nodes import HAS_TOMBSTONES, Leaf
+from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
-_END: Final = bytes((keyspace.GARBAGE[0] + 1,))
+NOTES_END: Final = bytes((keyspace.GARBAGE[0] + 1,))
+NEVER_VISIBLE: Final = b"\x01"
+"""The value of a note about keys that no committed version has seen. They need not wait for the watermark."""
+KeyRange: TypeAlias = tuple[bytes, bytes]
+
+_EDGE_COST: Final = 8
+_TOMBSTONES_COST: Final = 3
+"""The cost of mending the tree around a range, and of taking the tombstones out of a leaf; in dropped leaves."""
+_SKIPPED_PER_LEAF: Final = 16
+"""So many leaves without tombstones, or notes that are not due, are passed in the time in which one leaf is read."""
 
 
-def note_garbage(transaction: Transaction, prefix: bytes) -> None:
-    """Declare all keys with this prefix garbage once the transaction commits. Nobody may write such a key
-    afterwards."""
-    transaction.put(keyspace.GARBAGE + prefix, b"")
+def note_garbage(transaction: Transaction, prefix: bytes, *, was_visible: bool = True) -> None:
+    """Declare all keys with this prefix garbage once the transaction commits. Nobody may write one afterwards."""
+    transaction.put(keyspace.GARBAGE + prefix, b"" if was_visible else NEVER_VISIBLE)
 
 
-def notes_within(prefix: bytes) -> tuple[bytes, bytes]:
+def notes_within(prefix: bytes) -> KeyRange:
     """The key range of the notes about this prefix and all longer ones."""
     return keyspace.GARBAGE + prefix, keyspace.GARBAGE + prefix + b"\xff"
 
 
-class Garbage:
-    """The prefixes whose keys are garbage, in the order of collection: by version, then by prefix.
+class Collection(Frozen):
+    """A step of garbage collection.
 
-    Invariant (`check_invariants`): the content is what `Garbage(tree)` would read from the newest tree. So all nodes
-    remove the same keys with the same entry, whether or not they have restarted.
+    Attributes:
+        watermark: the new watermark, unless that is higher already.
+        ranges: each begins at a noted prefix, or where the history or the samples begin.
+        tombstones: ranges whose tombstones are to be removed, up to the watermark.
     """
 
-    __slots__ = ("_versions",)
+    watermark: Version
+    ranges: tuple[KeyRange, ...] = ()
+    tombstones: tuple[KeyRange, ...] = ()
 
-    def __init__(self, tree: Tree) -> None:
-        found = sorted(
-            (version, key) for key, (version, value) in tree.scan(keyspace.GARBAGE, _END) if value is not None
-        )
-        self._versions: dict[bytes, Version] = {key: version for version, key in found}
 
-    def __len__(self) -> int:
-        return len(self._versions)
+def collect(editor: TreeEditor, collection: Collection, watermark: Version) -> int:
+    """Remove the garbage that is named, given the new watermark. Returns how many tombstones of data were among it."""
+    removed = 0
+    for low, high in collection.ranges:
+        if low == TIMES and _is_expired_sample(editor, high, watermark):
+            editor.remove_range(low, high)
+        elif (end := _dead_end(editor, low, watermark)) is not None:
+            tombstones = editor.remove_range(low, min(high, end))
+            removed += tombstones if low < keyspace.MACHINE else 0
+            if not _has_keys(editor, low, end):
+                editor.remove(keyspace.GARBAGE + low)
+    for low, high in collection.tombstones:
+        first, last = max(low, keyspace.ROWS), min(high, keyspace.MACHINE)
+        leaves = map(editor.peek, [child for _, child in editor.leaf_slots(first, last)] if first < last else [])
+        keys = [key for leaf in leaves for key, version in _tombstones(leaf, first, last) if version <= watermark]
+        editor.remove_tombstones(keys)
+        removed += len(keys)
+    return removed
 
-    def follow(self, writes: Sequence[Write], version: Version) -> None:
-        """Track a transaction's writes, which are in key order. `version` is newer than all earlier versions."""
-        for key, value in writes[bisect_left(writes, (keyspace.GARBAGE,)) :]:
-            if key >= _END:
-                return
-            self._versions.pop(key, None)
-            if value is not None:
-                self._versions[key] = version
 
-    def collect(self, editor: TreeEditor, tombstones: Tombstones, watermark: Version) -> None:
-        """Remove garbage of versions up to `watermark` from the tree, at most `limits.GARBAGE_PER_ENTRY` keys."""
-        left = GARBAGE_PER_ENTRY
-        while self._versions and left:
-            noted = next(iter(self._versions))
-            if self._versions[noted] > watermark:
-                return
-            prefix = noted[len(keyspace.GARBAGE) :]
-            key = editor.first_key(prefix)
-            left -= 1
-            if key is None or not key.startswith(prefix):
-                editor.remove(noted)
-                del self._versions[noted]
+def dead_ranges(tree: Tree, watermark: Version) -> Iterator[KeyRange | None]:
+    """The dropped prefixes and the part of the history that are garbage. None stands for a note that is not due."""
+    for key, _ in tree.scan(keyspace.GARBAGE, NOTES_END):
+        low = key[len(keyspace.GARBAGE) :]
+        yield None if (end := _dead_end(tree, low, watermark)) is None else (low, end)
+    if _has_keys(tree, keyspace.HISTORY, end := history_key(watermark + 1)):
+        yield keyspace.HISTORY, end
+
+
+def _dead_end(tree: TreeReader, low: bytes, watermark: Version) -> bytes | None:
+    """Where the garbage ends that begins at `low`; None if it is not garbage yet."""
+    if low == keyspace.HISTORY:
+        return history_key(watermark + 1)
+    version, value = tree.get(keyspace.GARBAGE + low) or (0, None)
+    stem = low.rstrip(b"\xff")
+    if value is None or not stem:
+        return None
+    end = stem[:-1] + bytes((stem[-1] + 1,))
+    if value != NEVER_VISIBLE and (version > watermark or tree.newest_exceeds(low, end, watermark)):
+        return None
+    return end
+
+
+def _is_expired_sample(tree: TreeReader, key: bytes, watermark: Version) -> bool:
+    """Whether the samples before this one are garbage. The last before the watermark says when the history begins."""
+    return key.startswith(TIMES) and (record := tree.get(key)) is not None and record[0] <= watermark
+
+
+def _has_keys(tree: TreeReader, low: bytes, high: bytes) -> bool:
+    return (key := tree.first_key(low)) is not None and key < high
+
+
+def _tombstones(leaf: Leaf, low: bytes, high: bytes) -> list[tuple[bytes, Version]]:
+    first, end = bisect_left(leaf.keys, low), bisect_left(leaf.keys, high)
+    if not leaf.tombstone_count(first, end):
+        return []
+    pairs = zip(leaf.keys[first:end], leaf.records[first:end], strict=True)
+    return [(key, version) for key, (version, value) in pairs if value is None]
+
+
+class Sweep:
+    """One search for all the garbage of a watermark. Its iterators yield collections, which may be empty.
+
+    The caller has each collection applied before it asks for the next, and lets other tasks run. A sweep keeps no tree
+    meanwhile, since that would keep the pages of the garbage from being used again.
+
+    Args:
+        newest: returns the newest tree.
+
+    Attributes:
+        oldest_left: the oldest tombstone that `tombstones` has seen and left; None if there was none.
+    """
+
+    def __init__(self, newest: Callable[[], Tree], watermark: Version) -> None:
+        self._newest = newest
+        self._watermark = watermark
+        self.oldest_left: Version | None = None
+
+    def ranges(self) -> Iterator[Collection]:
+        """Dropped prefixes, history and samples."""
+        dead: list[KeyRange] = []
+        for number, found in enumerate(dead_ranges(self._newest(), self._watermark), 1):
+            dead += [found] if found else []
+            if number % (_SKIPPED_PER_LEAF * COLLECT_STEP_LEAVES // _EDGE_COST) == 0:
+                yield Collection(self._watermark)
+        dead += self._dead_samples()
+        ranges: list[KeyRange] = []
+        left = COLLECT_STEP_LEAVES
+        for low, end in dead:
+            high = low
+            while high != end:
+                lows = [key for key, _ in islice(self._newest().leaf_slots(high, end), left + 1)]
+                high = lows[left] if len(lows) > left and low != TIMES else end
+                ranges.append((low, high))
+                if (left := left - len(lows) - _EDGE_COST) <= 0:
+                    yield Collection(self._watermark, tuple(ranges))
+                    ranges, left = [], COLLECT_STEP_LEAVES
+        yield Collection(self._watermark, tuple(ranges))
+
+    def _dead_samples(self) -> list[KeyRange]:
+        """Only whole leaves of them are worth an entry. That also keeps collections from causing each other."""
+        tree, end = self._newest(), None
+        for _, child in islice(tree.leaf_slots(TIMES, TIMES_END), 1, COLLECT_STEP_LEAVES):
+            if not _is_expired_sample(tree, first := tree.peek(child).keys[0], self._watermark):
+                break
+            end = first
+        return [] if end is None else [(TIMES, end)]
+
+    def tombstones(self) -> Iterator[Collection]:
+        """Tombstones, except those of the catalog. Leaves whose reference says that they have none are not read."""
+        low: bytes | None = keyspace.ROWS
+        while low is not None:
+            found, low = self._find_tombstones(low)
+            yield Collection(self._watermark, tombstones=tuple(found))
+
+    def _find_tombstones(self, start: bytes) -> tuple[list[KeyRange], bytes | None]:
+        tree, found, left = self._newest(), list[KeyRange](), float(COLLECT_STEP_LEAVES)
+        for low, child in tree.leaf_slots(start, keyspace.MACHINE, with_tombstones=True):
+            if left <= 0:
+                return found, low
+            if isinstance(child, int) and not child & HAS_TOMBSTONES:
+                left -= 1 / _SKIPPED_PER_LEAF
                 continue
-            record = editor.get(key)
-            if record is None or record[0] > watermark:
-                return
-            editor.remove(key)
-            tombstones.forget(key)
-
-    def check_invariants(self, tree: Tree) -> None:
-        """Compare this object with one that is rebuilt from the tree."""
-        anew = Garbage(tree)
-        invariant(list(self._versions.items()) == list(anew._versions.items()), "the garbage list matches the tree")
+            tombstones = _tombstones(tree.peek(child), low, keyspace.MACHINE)
+            if young := [version for _, version in tombstones if version > self._watermark]:
+                self.oldest_left = min(self.oldest_left or young[0], *young)
+            left -= 1
+            if len(young) < len(tombstones):
+                found.append((tombstones[0][0], tombstones[-1][0] + b"\0"))
+                left -= _TOMBSTONES_COST
+        return found, None

@@ -2,34 +2,31 @@
 
 The tree holds, besides the records themselves:
 
-| key                       | value                                                                               |
+| key                       | record                                                                              |
 |---------------------------|-------------------------------------------------------------------------------------|
-| f1 version key            | what entry `version` overwrote or deleted at `key`: the old version, the old value  |
-| f0 03                     | the horizon: versions before this one cannot be read                                |
+| f1 version key            | the record that entry `version` replaced at `key`, with its own version             |
+| f0 03                     | the horizon: users cannot ask for older versions, whatever the watermark is         |
 | f0 04 time                | a sample: the first version of this time or later, in ms since 1970                 |
 
 Versions and times are 8 bytes big endian. All of this is replicated state, changed only by applying entries. So every
 node that has version v gives the same answers about it, restarted or not.
 
-**Reading version v.** If a key's record is of version v or older, it had this value at v. Otherwise, its value at v is
-the one that was replaced first after v. If that value is itself newer than v, or if nothing was replaced after v, the
-key did not exist. For example, `a` is inserted by entry 10, updated by entry 20 and deleted by entry 30:
+**Reading version v.** A record's version names the entry that wrote it, and so the place in the history of the record
+before it. A reader follows this chain until it finds a record of version v or older. If the chain ends first, the key
+did not exist. For example, `a` is inserted by entry 10, updated by entry 20 and deleted by entry 30:
 
 | after entry | record of a | history                       | value at version 15                                  |
 |-------------|-------------|-------------------------------|------------------------------------------------------|
-| 20          | 20, "y"     | 20: (10, "x")                 | "x": entry 20 has replaced it                        |
-| 30          | 30, deleted | 20: (10, "x"), 30: (20, "y")  | "x": it was replaced first after version 15          |
+| 20          | 20, "y"     | 20: (10, "x")                 | "x", in one step                                     |
+| 30          | 30, deleted | 20: (10, "x"), 30: (20, "y")  | "x", in two steps                                    |
 
-At version 5, `a` did not exist, because even "x" is newer. An insertion replaces nothing, so it adds nothing to the
-history.
+At version 5, `a` did not exist, because entry 10 replaced nothing. The history is ordered by version and not by key, so
+that it grows at one end and expires at the other, by whole leaves. A long value stays in its pages when it enters the
+history. Entries up to `Retention.since` wrote their history in another form; see `mvcc.trickle`.
 
 Invariants:
 
 - The history of all versions since the watermark and the horizon is complete, so they can be read.
-- The oldest records are removed first: those before the watermark, and then, if there are too many, the next oldest.
-  The horizon moves with them.
-- Removal depends only on the log's entries. Once there are too many records, each entry removes at least as many as it
-  adds.
 - The times and versions of samples rise together. A time t stands for all versions before the first sample after t.
   Going by the times of the entries, none of these is newer than t by more than `limits.TIME_SAMPLE_MS`.
 
@@ -47,151 +44,87 @@ at which they were corrected. For example, the clocks are an hour fast from 10:0
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from mynode.base.ids import Version
-from mynode.base.invariant import invariant
-from mynode.base.limits import (
-    APPLY_STEP_WRITES,
-    HISTORY_RECORDS,
-    HISTORY_VALUE_BYTES,
-    TIME_SAMPLE_MS,
-    TOMBSTONES_PER_ENTRY,
-)
+from mynode.base.limits import APPLY_STEP_WRITES, TIME_SAMPLE_MS
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc import keyspace
 from mynode.mvcc.decoded import Decoder, Run
+from mynode.mvcc.retention import retention_of
 from mynode.mvcc.view import ReadView
+from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
-_HISTORY: Final = keyspace.HISTORY
-_HISTORY_END: Final = b"\xf2"
+HISTORY_END: Final = b"\xf2"
 HORIZON_KEY: Final = keyspace.MACHINE + b"\x03"
-_TIMES: Final = keyspace.MACHINE + b"\x04"
-_TIMES_END: Final = keyspace.MACHINE + b"\x05"
-_NUMBER_BYTES: Final = 8
-_KEY_AT: Final = len(_HISTORY) + _NUMBER_BYTES
+TIMES: Final = keyspace.MACHINE + b"\x04"
+TIMES_END: Final = keyspace.MACHINE + b"\x05"
+NUMBER_BYTES: Final = 8
+KEY_AT: Final = len(keyspace.HISTORY) + NUMBER_BYTES
+_ABSENT: Final[Record] = (0, None)
+_LONG_CHAIN: Final = 16
 
 
-class History:
-    """Writes the history while entries are applied, and removes records that are too old or over the limit.
+def history_key(version: Version, key: bytes = b"") -> bytes:
+    """Where the record is kept that entry `version` replaced at `key`; without a key, where that entry's begin."""
+    return keyspace.HISTORY + encode_number(version) + key
 
-    Attributes:
-        horizon: versions before this one cannot be read.
-        limit: how many records may be kept. If it is lowered, each entry removes a part of the excess.
 
-    Invariant (`check_invariants`): the content is what `History(tree)` would read from the newest tree.
+class Samples:
+    """Writes the samples of time while entries are applied.
+
+    Invariant: `last_time_ms` is the time of the newest sample in the tree.
     """
 
-    __slots__ = ("_first", "_last_time_ms", "_records", "_replaced_now", "horizon", "limit")
+    __slots__ = ("last_time_ms",)
 
-    def __init__(self, tree: Tree, *, limit: int = HISTORY_RECORDS) -> None:
-        self.limit = limit
-        self._records = sum(len(keys) for keys, _ in tree.scan_leaves(_HISTORY, _HISTORY_END))
-        self._first = _first(tree)
-        self.horizon = horizon(tree)
-        last = next(tree.scan(_TIMES, _TIMES_END, reverse=True), None)
-        self._last_time_ms = 0 if last is None else _number(last[0][len(_TIMES) :])
-        self._replaced_now = 0
+    def __init__(self, tree: Tree) -> None:
+        last = next(tree.scan(TIMES, TIMES_END, reverse=True), None)
+        self.last_time_ms = 0 if last is None else decode_number(last[0][len(TIMES) :])
 
-    def __len__(self) -> int:
-        return self._records
-
-    def keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
-        """Entry `version` is about to write `key`: keep the value that it replaces."""
-        replaced_version, value = editor.get(key) or (0, None)
-        if value is None:
-            return
-        if len(value) > HISTORY_VALUE_BYTES:
-            self._set_horizon(editor, version, version)
-            return
-        history_key = _HISTORY + _bytes(version) + key
-        editor.put(history_key, version, _bytes(replaced_version) + value)
-        if self._first is None:
-            self._first = history_key
-        self._records += 1
-        self._replaced_now += 1
-
-    def wants_sample(self, time_ms: int) -> bool:
+    def is_due(self, time_ms: int) -> bool:
         """Whether an entry of this time needs a sample: the last one is old enough, or the clocks were set back."""
-        return time_ms > 0 and abs(time_ms - self._last_time_ms) >= TIME_SAMPLE_MS
+        return time_ms > 0 and abs(time_ms - self.last_time_ms) >= TIME_SAMPLE_MS
 
-    def sample(
-        self, editor: TreeEditor, version: Version, time_ms: int, watermark: Version
-    ) -> Generator[None, None, None]:
-        """Add a sample for entry `version`, if `wants_sample`. Pauses if many samples have to be removed."""
-        newest = _TIMES + _bytes(time_ms)
-        if time_ms < self._last_time_ms:
-            yield from self._forget_after(editor, newest)
-        editor.put(newest, version, _bytes(version))
-        self._last_time_ms = time_ms
-        for _ in range(2):
-            # The newest sample stays, however old it is: after a restart it tells when the next one is due.
-            first = editor.first_key(_TIMES)
-            sample = None if first is None or first >= newest else editor.get(first)
-            if first is not None and sample is not None and sample[0] < watermark:
-                editor.remove(first)
-
-    def _forget_after(self, editor: TreeEditor, sample: bytes) -> Generator[None, None, None]:
-        removed = 0
-        while (later := editor.first_key(sample + b"\0")) is not None and later < _TIMES_END:
+    def add(self, editor: TreeEditor, version: Version, time_ms: int) -> Generator[None, None, bytes]:
+        """Add a sample for entry `version`, and return its key. Pauses if many samples have to be removed."""
+        newest, removed = TIMES + encode_number(time_ms), 0
+        while time_ms < self.last_time_ms and (later := editor.first_key(newest + b"\0")) and later < TIMES_END:
             editor.remove(later)
             removed += 1
             if removed % APPLY_STEP_WRITES == 0:
                 yield
-
-    def collect(self, editor: TreeEditor, version: Version, watermark: Version) -> Generator[None, None, None]:
-        """After entry `version`, remove some of the records that are too old or over the limit. May pause."""
-        left = max(TOMBSTONES_PER_ENTRY, 2 * self._replaced_now)
-        self._replaced_now = 0
-        new_horizon = 0
-        while left and self._first is not None:
-            replaced = _number(self._first[len(_HISTORY) : _KEY_AT])
-            if replaced > watermark:
-                if self._records <= self.limit:
-                    break
-                new_horizon = replaced
-            editor.remove(self._first)
-            self._first = _first(editor)
-            self._records -= 1
-            left -= 1
-            if left % APPLY_STEP_WRITES == 0:
-                yield
-        if new_horizon > self.horizon:
-            self._set_horizon(editor, version, new_horizon)
-
-    def _set_horizon(self, editor: TreeEditor, version: Version, horizon: Version) -> None:
-        self.horizon = horizon
-        editor.put(HORIZON_KEY, version, _bytes(horizon))
-
-    def check_invariants(self, tree: Tree) -> None:
-        """Compare this object with one that is rebuilt from the tree."""
-        anew = History(tree, limit=self.limit)
-        invariant(self._records == anew._records, "the number of records in the history is right")
-        invariant(self.horizon == anew.horizon, "the horizon matches the tree")
-        invariant(self._first == anew._first, "the oldest record of the history is known")
-        invariant(self._last_time_ms == anew._last_time_ms, "the newest time sample is known")
-
-
-def _first(tree: TreeReader) -> bytes | None:
-    """The key of the oldest record in the history."""
-    key = tree.first_key(_HISTORY)
-    return None if key is None or key >= _HISTORY_END else key
+        editor.put(newest, version, encode_number(version))
+        self.last_time_ms = time_ms
+        return newest
 
 
 def horizon(tree: TreeReader) -> Version:
     """Versions before this one cannot be read. Nor can versions before the watermark (`mvcc.retention`)."""
     record = tree.get(HORIZON_KEY)
-    return 0 if record is None or record[1] is None else _number(record[1])
+    return 0 if record is None or record[1] is None else decode_number(record[1])
+
+
+def oldest_version(view: ReadView) -> Version:
+    """The oldest version that `AS OF SYSTEM TIME` can read."""
+    return max(retention_of(view.tree).oldest_wanted(view.version), horizon(view.tree))
+
+
+def is_complete(view: ReadView, version: Version) -> bool:
+    """Whether the history has this version. It may, for an open transaction, although it has expired."""
+    retention = retention_of(view.tree)
+    has_no_gap = version >= horizon(view.tree) or 0 < retention.since <= version
+    return has_no_gap and version >= retention.watermark(view.version)
 
 
 def version_at(view: ReadView, time_ms: int) -> Version | None:
     """The newest version at that time, in ms since 1970; None if the samples in the view do not go back that far."""
-    oldest = next(view.tree.scan(_TIMES, _TIMES_END), None)
-    if oldest is None or _number(oldest[0][len(_TIMES) :]) > time_ms:
+    oldest = view.tree.first_key(TIMES)
+    if oldest is None or not oldest.startswith(TIMES) or decode_number(oldest[len(TIMES) :]) > time_ms:
         return None
-    later = next(view.tree.scan(_TIMES + _bytes(time_ms + 1), _TIMES_END), None)
+    later = next(view.tree.scan(TIMES + encode_number(time_ms + 1), TIMES_END), None)
     return view.version if later is None else later[1][0] - 1
 
 
@@ -200,11 +133,14 @@ class HistoricView(ReadView):
     """A view of an older version, made from a newer tree and its history.
 
     Attributes:
-        replaced: the version and value that each key had at `version`, for all keys overwritten or deleted since; the
-            value is None if the key did not exist.
+        since: see `Retention`; the newest version if that is not set.
+        replaced: the record that each key had at `version`, for the keys that entries up to `since` have replaced.
     """
 
-    replaced: dict[bytes, tuple[Version, bytes | None]]
+    since: Version
+    replaced: dict[bytes, Record]
+    _followed: dict[bytes, Record] = field(default_factory=dict, repr=False, compare=False)
+    """Where long chains have led, so that a row that changes all the time is cheap to read again."""
 
     def get(self, key: bytes) -> bytes | None:
         """The value of a key at this version; None if there was none."""
@@ -231,33 +167,46 @@ class HistoricView(ReadView):
         """Whether the range has a record that is newer than `version`, up to this version."""
         return self.newest_in(low, high) > version
 
-    def record_at(self, key: bytes, record: tuple[Version, bytes | None]) -> tuple[Version, bytes | None]:
+    def record_at(self, key: bytes, record: Record) -> Record:
         """The record of `key` at `version`, given its record now; (0, None) if the key did not exist."""
         if record[0] <= self.version:
             return record
-        return self.replaced.get(key, _ABSENT)
-
-
-_ABSENT: Final[tuple[Version, bytes | None]] = (0, None)
+        if (known := self._followed.get(key)) is not None:
+            return known
+        steps, place = 0, b""
+        while record[0] > max(self.version, self.since):
+            pause_if_due()
+            place = history_key(record[0], key)
+            record, steps = self.tree.get(place, False) or _ABSENT, steps + 1
+        if record[0] > self.version:
+            return self.replaced.get(key, _ABSENT)
+        if record[1] == b"":
+            return self.tree.get(place) or _ABSENT
+        if steps >= _LONG_CHAIN:
+            self._followed[key] = record
+        return record
 
 
 def historic_view(view: ReadView, version: Version) -> HistoricView:
-    """The view of an older version, which must be neither before the watermark nor before the horizon."""
-    replaced: dict[bytes, tuple[Version, bytes | None]] = {}
-    leaves = view.tree.scan_leaves(_HISTORY + _bytes(version + 1), _HISTORY_END)
-    for keys, records in leaves:
-        pause_if_due()
-        for history_key, (_, value) in zip(keys, records, strict=True):
-            key = history_key[_KEY_AT:]
-            if value is not None and key not in replaced:
-                before = _number(value[:_NUMBER_BYTES])
-                replaced[key] = (before, value[_NUMBER_BYTES:]) if before <= version else _ABSENT
-    return HistoricView(version, view.tree, replaced)
+    """The view of an older version, which must be `is_complete`."""
+    since = retention_of(view.tree).since or view.version
+    replaced: dict[bytes, Record] = {}
+    if version < since:
+        for keys, records in view.tree.scan_leaves(history_key(version + 1), history_key(since + 1)):
+            pause_if_due()
+            for place, (_, value) in zip(keys, records, strict=True):
+                key = place[KEY_AT:]
+                if value is not None and key not in replaced:
+                    before = decode_number(value[:NUMBER_BYTES])
+                    replaced[key] = (before, value[NUMBER_BYTES:]) if before <= version else _ABSENT
+    return HistoricView(version, view.tree, since, replaced)
 
 
-def _bytes(number: int) -> bytes:
-    return number.to_bytes(_NUMBER_BYTES, "big")
+def encode_number(number: int) -> bytes:
+    """A version or a time, so that it sorts."""
+    return number.to_bytes(NUMBER_BYTES, "big")
 
 
-def _number(encoded: bytes) -> int:
+def decode_number(encoded: bytes) -> int:
+    """The reverse of `encode_number`."""
     return int.from_bytes(encoded, "big")

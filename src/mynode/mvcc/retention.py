@@ -1,25 +1,28 @@
-"""How much history is kept. This is replicated state, which ALTER SYSTEM changes.
+"""How much of the past is kept. This is replicated state.
 
-The tree has a record of it once it has been changed for the first time:
-
-| key   | value                                                                                           |
+| key   | value, 8 bytes big endian each; the last two are missing until `since` is set                   |
 |-------|-------------------------------------------------------------------------------------------------|
-| f0 05 | entries, floor: 8 bytes big endian each                                                         |
+| f0 05 | entries, floor, since, age_s                                                                    |
 
-The **watermark** at an index of the log is the oldest version that can still be read or validated there. It depends
-only on that index and this record, so it is the same on all nodes. For example, entry 1,000 sets `entries` from 100 to
-500:
+The **watermark** is the oldest version that can still be read or validated. What only older versions need is garbage.
+The leader decides when the watermark moves, because only it can ask all nodes for their open transactions; an entry in
+the log then moves it, so it is the same on all nodes (`mvcc.garbage`).
 
-| index | entries | floor | watermark = max(floor, index - entries)                                   |
-|-------|---------|-------|---------------------------------------------------------------------------|
-| 999   | 100     | 0     | 899                                                                       |
-| 1,000 | 500     | 900   | 900: older versions are gone already, and cannot come back                |
-| 1,400 | 500     | 900   | 900                                                                       |
-| 1,500 | 500     | 900   | 1,000                                                                     |
+Before format 3, the watermark followed the log's index instead (`mvcc.trickle`). For example, entry 1,000 sets
+`entries` from 100 to 500, and entry 1,600 is the leader's first decision:
+
+| index | entries | floor | since | watermark                                                         |
+|-------|---------|-------|-------|-------------------------------------------------------------------|
+| 999   | 100     | 0     | 0     | 899 = index - entries                                             |
+| 1,000 | 500     | 900   | 0     | 900: older versions are gone already, and cannot come back        |
+| 1,500 | 500     | 900   | 0     | 1,000                                                             |
+| 1,600 | 500     | 1,100 | 1,600 | 1,100 = floor, until another entry raises that                    |
 """
 
 from __future__ import annotations
 
+import struct
+from dataclasses import replace
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -30,22 +33,39 @@ from mynode.mvcc.view import ReadView
 from mynode.storage.tree import TreeEditor, TreeReader
 
 RETENTION_KEY: Final = keyspace.MACHINE + b"\x05"
-_NUMBER_BYTES: Final = 8
+_NUMBER: Final = struct.Struct(">Q")
 
 
 class Retention(Frozen):
-    """History is kept for the last `entries` log entries, but never from before version `floor`."""
+    """What `history_retention` asks for, and how far the past has been given up.
+
+    Attributes:
+        entries: history is kept for so many entries of the log, unless `age_s` is set.
+        floor: no older version is kept.
+        since: the entry from which on the leader moves the watermark; 0 before.
+        age_s: history is kept for so long; 0 if it is counted in entries.
+    """
 
     entries: int = RETENTION_ENTRIES
     floor: Version = 0
+    since: LogIndex = 0
+    age_s: int = 0
 
     def watermark(self, index: LogIndex) -> Version:
         """The oldest version that can still be read or validated at this index of the log."""
-        return max(self.floor, index - self.entries)
+        return self.floor if self.since else max(self.floor, index - self.entries)
 
-    def changed(self, index: LogIndex, entries: int) -> Retention:
-        """The retention after the entry at `index` has set another number of entries. The watermark never goes back."""
-        return Retention(entries, self.watermark(index))
+    def oldest_wanted(self, index: LogIndex) -> Version:
+        """The oldest version that users may ask for. Open transactions can keep the watermark before it."""
+        return self.floor if self.age_s else max(self.floor, index - self.entries)
+
+    def changed(self, index: LogIndex, entries: int, age_s: int) -> Retention:
+        """The retention after the entry at `index` has changed the setting. The watermark never goes back."""
+        return Retention(entries, self.watermark(index), self.since, age_s)
+
+    def raised(self, index: LogIndex, watermark: Version) -> Retention:
+        """The retention after the entry at `index` has moved the watermark."""
+        return replace(self, floor=max(self.watermark(index), watermark), since=self.since or index)
 
 
 _DEFAULT: Final = Retention()
@@ -56,14 +76,13 @@ def retention_of(tree: TreeReader, default: Retention = _DEFAULT) -> Retention:
     record = tree.get(RETENTION_KEY)
     if record is None or record[1] is None:
         return default
-    numbers = record[1]
-    return Retention(int.from_bytes(numbers[:_NUMBER_BYTES], "big"), int.from_bytes(numbers[_NUMBER_BYTES:], "big"))
+    return Retention(*[number for (number,) in _NUMBER.iter_unpack(record[1])])
 
 
 def put_retention(editor: TreeEditor, version: Version, retention: Retention) -> None:
     """Write the retention to the tree."""
-    numbers = (retention.entries, retention.floor)
-    editor.put(RETENTION_KEY, version, b"".join(number.to_bytes(_NUMBER_BYTES, "big") for number in numbers))
+    numbers = (retention.entries, retention.floor, retention.since, retention.age_s)
+    editor.put(RETENTION_KEY, version, b"".join(map(_NUMBER.pack, numbers if retention.since else numbers[:2])))
 
 
 def watermark(view: ReadView) -> Version:

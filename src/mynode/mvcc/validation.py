@@ -31,11 +31,11 @@ def conflict(tree: TreeReader, view_version: Version, reads: ReadSet) -> bytes |
     """
     get = tree.get
     for key in reads.keys:
-        record = get(key)
+        record = get(key, False)
         if record is not None and record[0] > view_version:
             return key
     for key in reads.present:
-        record = get(key)
+        record = get(key, False)
         if record is not None and record[0] > view_version and record[1] is None:
             return key
     for low, high in reads.ranges:

@@ -17,6 +17,7 @@ import trio
 from mynode.actors.auxiliary.analyzer import AnalyzerActor
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
+from mynode.actors.auxiliary.collector import CollectorActor
 from mynode.actors.auxiliary.errands import ErrandsActor
 from mynode.actors.auxiliary.formats import FormatsActor
 from mynode.actors.auxiliary.locks import LocksActor
@@ -214,7 +215,7 @@ class Node:
         self._engine = SqlEngine()
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
         self._make_transactions()
-        self._make_gauges(files)
+        self._make_gauges()
         self.front = self._make_front()
 
     def _make_front(self) -> RpcFrontActor:
@@ -242,9 +243,9 @@ class Node:
             measures=self.measures,
         )
 
-    def _make_gauges(self, files: NodeFiles) -> None:
+    def _make_gauges(self) -> None:
         gauges = self.measures.gauges
-        gauges["page_file_bytes", ""] = files.engine.file_bytes
+        gauges["page_file_bytes", ""] = self._checkpointer.file_bytes
         gauges["leader_changes", ""] = lambda: self.raft.leader_changes
         gauges["has_lease", ""] = self.raft.has_lease
         gauges["queue_length", "raft"] = self._raft_inbox.__len__
@@ -345,8 +346,16 @@ class Node:
             has_locks=self._has_locks,
             members=lambda: self.raft.membership.members,
             backends=self.registry.backends,
+            compact=self._checkpointer.want_compaction,
             now=self.clock.now,
             random=self._surroundings.random,
+        )
+        self._collector = CollectorActor(
+            access=self._access,
+            errands=self.errands,
+            leader=self.raft.leader,
+            all_upgraded=self.formats.all_upgraded,
+            now_ms=self.clock.now_ms,
         )
         self.locks = LocksActor(
             self.node_id,
@@ -455,6 +464,7 @@ class Node:
             nursery.start_soon(self._batcher.run)
             nursery.start_soon(self.errands.run)
             nursery.start_soon(self.formats.run)
+            nursery.start_soon(self._collector.run)
             nursery.start_soon(self.front.run)
             nursery.start_soon(self._ticker.run, self.raft.tick)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)
@@ -528,6 +538,7 @@ class Node:
             raise ShuttingDownError("the node is stopping: the cluster expects a different data directory")
         self._formats[sender] = hello.format
         self.formats.wake()
+        self._collector.wake()
         if hello.sender:
             introduced = PeerIntroduced(sender, hello.sender, self._links.agreed_address(sender))
             self._raft_inbox.post(introduced, leave=RAFT_RESERVED)

@@ -118,9 +118,9 @@ def find_certificates(config: NodeConfig) -> Certificates | None:
 
 def _timeouts(config: NodeConfig) -> Timeouts:
     return Timeouts(
-        config.idle_in_transaction_timeout_s,
+        config.idle_in_transaction_timeout_s or inf,
         config.statement_timeout_s,
-        config.view_timeout_s,
+        config.view_timeout_s or inf,
         inf if config.log_min_duration_ms < 0 else config.log_min_duration_ms / 1000,
     )
 

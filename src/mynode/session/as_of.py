@@ -9,7 +9,7 @@ from typing import Final
 from mynode.base.errors import SnapshotTooOldError
 from mynode.base.ids import Version
 from mynode.base.sql_errors import InvalidParameterValueError
-from mynode.mvcc.history import HistoricView, historic_view, horizon, version_at
+from mynode.mvcc.history import HistoricView, historic_view, is_complete, oldest_version, version_at
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict
@@ -36,7 +36,7 @@ def view_as_of(view: ReadView, when: ast.IntegerLiteral | ast.StringLiteral, now
         raise InvalidParameterValueError(
             f"version {version} is in the future: the newest is {view.version}", position=when.position
         )
-    if (oldest := _oldest(view)) > version:
+    if (oldest := oldest_version(view)) > version:
         raise _too_old(f"version {version}", f"The oldest is version {oldest}.", when.position)
     return historic_view(view, version)
 
@@ -53,13 +53,9 @@ def view_again(transaction: Transaction) -> Steps[ReadView]:
         not reads or (version >= watermark(view) and conflict(view.tree, version, reads) is None)
     ):
         return view
-    if _oldest(view) > version:
+    if not is_complete(view, version):
         raise view_too_old()
     return historic_view(view, version)
-
-
-def _oldest(view: ReadView) -> Version:
-    return max(watermark(view), horizon(view.tree))
 
 
 def _version_at(view: ReadView, when: ast.StringLiteral, now: datetime) -> Version:

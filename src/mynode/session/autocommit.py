@@ -121,7 +121,8 @@ class Autocommit:
         """Run the statement until it has an outcome."""
         runner, control = self._runner, write.parsed.control
         if isinstance(control, ast.AlterSystem) and control.name == HISTORY_RETENTION:
-            return (yield from alter_retention(runner.session_id, write, control))
+            all_upgraded = runner.data.backend.all_upgraded()
+            return (yield from alter_retention(runner.session_id, write, control, all_upgraded=all_upgraded))
         data, deadlocks = runner.data, 0
         numbers, level = data.last_numbers, Level.SERIALIZABLE
         is_weaker = runner.level_of(data.isolation) is not Level.SERIALIZABLE

@@ -8,8 +8,9 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.errors import OperationRefusedError, QueryCanceledError, ShuttingDownError
-from mynode.base.ids import NodeId
+from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
+from mynode.base.pausing import Errand
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.notifications import Channel, Notification, notify
@@ -62,6 +63,7 @@ class Backends:
         elsewhere: waits for the rows of other nodes' sessions: all of them, or the one with a process id.
         signal_elsewhere: like `signal`, for a session of another node.
         locks, blockers: wait for the leader's answer to a question about locks.
+        vacuum: waits for the work of VACUUM FULL.
         all_upgraded: returns whether all members can deliver notifications. The node sets all these.
     """
 
@@ -73,6 +75,7 @@ class Backends:
         self.signal_elsewhere: Callable[[int, bool], bool] = lambda pid, terminates: False
         self.locks: Callable[[ListLocks | ListWaits], LockList | None] = lambda question: LockList()
         self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
+        self.vacuum: Callable[[Errand], None] = lambda errand: None
         self.all_upgraded: Callable[[], bool] = lambda: True
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
@@ -100,6 +103,11 @@ class Backends:
                 backend.terminate()
         return backend is not None
 
+    def oldest_version(self) -> Version | None:
+        """The oldest version that a session of this node may still read or be validated against."""
+        versions = (backend.oldest_version() for backend in self.by_pid.values())
+        return min((version for version in versions if version is not None), default=None)
+
     def lose_advisory_locks(self, before: float) -> None:
         """See `Backend.lose_advisory_locks`."""
         for backend in list(self.by_pid.values()):
@@ -116,7 +124,8 @@ class Backend:
         elapsed_s: returns the time since the statement began.
         effect: returns what the statement waits for.
         cancel: requests its cancellation.
-        roll_back: requests the end of its transaction. The session's actor sets these four.
+        oldest_version: returns the oldest version that it needs, if any.
+        roll_back: requests the end of its transaction. The session's actor sets these five.
         send: queues a signal for the client.
         began, client_host: when the session began, and where its client is.
     """
@@ -132,11 +141,16 @@ class Backend:
         self.elapsed_s: Callable[[], float] = float
         self.effect: Callable[[], object] = _nothing
         self.cancel: Callable[[], None] = _nothing
+        self.oldest_version: Callable[[], Version | None] = _nothing
         self.roll_back: Callable[[], None] = _nothing
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client_host = ""
         self.driver_statements: DriverStatements = tuple
+
+    def all_upgraded(self) -> bool:
+        """See `Backends`."""
+        return self._backends.all_upgraded()
 
     def attach(self, send: SendSignal, client_host: str, now: datetime) -> None:
         """The session begins, for this client."""

@@ -34,7 +34,6 @@ from mynode.base.limits import (
     BATCH_JOBS,
     BATCH_READS,
     SHORT_RESULT_BYTES,
-    TOMBSTONES_PER_ENTRY,
 )
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
@@ -112,7 +111,7 @@ class Batch:
         self._data_of = data_of
         self._transaction = shortcut.transaction
         self._members: dict[SessionId, Member] = {}
-        self._result_bytes = self._deletions = 0
+        self._result_bytes = 0
 
     @property
     def is_full(self) -> bool:
@@ -120,7 +119,6 @@ class Batch:
         transaction = self._transaction
         return (
             len(self._members) >= BATCH_JOBS
-            or self._deletions >= TOMBSTONES_PER_ENTRY
             or transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
             or len(transaction.reads) >= BATCH_READS
         )
@@ -235,8 +233,6 @@ class Batch:
         return result
 
     def _join(self, member: Member) -> Member:
-        values = self._transaction.writes.values
         self._members[member.request.session] = member
         self._result_bytes += len(member.request.result)
-        self._deletions += [values[key] for key in member.written].count(None)
         return member

@@ -17,7 +17,7 @@ from typing import Final
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
 from mynode.base.limits import SHORT_STATEMENT_CHARS
-from mynode.base.sql_errors import IdleInTransactionTimeoutError
+from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
@@ -34,6 +34,7 @@ from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
+from mynode.session.vacuum import checked_vacuum
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
@@ -259,6 +260,8 @@ class Session:
             if isinstance(control, ast.CursorControl):
                 return self._cursors.run(request, parsed, control)
             return self._state_control.run(request, parsed, control)
+        if isinstance(parsed.ast, ast.Maintain) and parsed.ast.is_full:
+            return self._vacuum_full(request, parsed)
         if block is not None:
             if request.portal is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only:
                 return self._cursors.portal(request, parsed, request.portal, block)
@@ -271,6 +274,12 @@ class Session:
         if may_only_read and data.state.settings.is_read_only:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
         return self._autocommit.write(request, parsed)
+
+    def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
+        if self.data.block is not None:
+            raise ActiveTransactionError("VACUUM FULL cannot run inside a transaction block")
+        self._registry.backends.vacuum((yield from checked_vacuum(self._runner, self._engine, parsed)))
+        yield from (self._autocommit.read if parsed.is_read_only else self._autocommit.write)(request, parsed)
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:
         """Run the statement, and reply with its trace instead of its result."""

@@ -476,7 +476,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         "1", "Above 0, floats are written exactly; otherwise with 15 or 6 digits plus this.", Integer("", -15, 3)
     ),
     HISTORY_RETENTION: Setting(
-        str(RETENTION_ENTRIES), "How long old versions are kept, in log entries; set by ALTER SYSTEM."
+        str(RETENTION_ENTRIES), "How long old versions are kept, as a duration or in log entries; set by ALTER SYSTEM."
     ),
     "idle_in_transaction_session_timeout": Setting(
         "0",

@@ -12,8 +12,13 @@ from contextlib import suppress
 from typing import Final
 
 from mynode.base.ids import SessionId
-from mynode.base.limits import MAX_RETENTION_ENTRIES, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
-from mynode.base.sql_errors import CannotChangeSettingError, InvalidParameterValueError, SqlError
+from mynode.base.limits import MAX_RETENTION_ENTRIES, MAX_RETENTION_S, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
+from mynode.base.sql_errors import (
+    CannotChangeSettingError,
+    FeatureNotSupportedError,
+    InvalidParameterValueError,
+    SqlError,
+)
 from mynode.machine.commands import RetainCommand
 from mynode.machine.outcomes import Committed, Conflicted, Refused
 from mynode.mvcc.retention import retention_of
@@ -23,7 +28,7 @@ from mynode.relation.catalog import Catalog, mark_changed
 from mynode.relation.defaults import SYSTEM, began_with_levels, change_default, defaults_for
 from mynode.relation.roles import Identity, id_of, identity
 from mynode.session.api import Completion
-from mynode.session.setting_values import read_boolean
+from mynode.session.setting_values import Integer, read_boolean
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
@@ -43,6 +48,8 @@ from mynode.sql.syntax import ast
 
 _DONE: Final = WriteResult(Completion("ALTER SYSTEM", -1))
 _NUMBER: Final = re.compile(r"\s*[+-]?[0-9]{1,18}\s*")
+_DURATION: Final = re.compile(r"\s*[+-]?[0-9.]+\s*[a-zA-Z]+\s*")
+_AGE: Final = Integer("s", 1, MAX_RETENTION_S)
 
 
 def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database: str) -> dict[str, str]:
@@ -56,8 +63,8 @@ def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database
         stored = defaults_for(catalog.defaults, id_of(catalog.roles, login.login), database_named(catalog, database).id)
     levels = stored.pop(ISOLATION_LEVELS, "on" if DEFAULT_ISOLATION in stored or began_with_levels(view) else "off")
     found = {} if levels == "on" else {ISOLATION_LEVELS: levels}
-    if (entries := retention_of(view.tree).entries) != RETENTION_ENTRIES:
-        found[HISTORY_RETENTION] = str(entries)
+    if (retention := _shown_retention(view)) != str(RETENTION_ENTRIES):
+        found[HISTORY_RETENTION] = retention
     for name, text in stored.items():
         with suppress(SqlError):
             if name == ROLE and text != NO_ROLE:
@@ -90,13 +97,22 @@ def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Cat
     return _DONE
 
 
-def alter_retention(session: SessionId, write: Write, change: ast.AlterSystem) -> Steps[Committed | Refused]:
+def alter_retention(
+    session: SessionId, write: Write, change: ast.AlterSystem, *, all_upgraded: bool
+) -> Steps[Committed | Refused]:
     """Propose a change of `history_retention`. It reads nothing, so it cannot conflict.
 
-    Raises `InvalidParameterValueError`.
+    Raises `InvalidParameterValueError`, or `FeatureNotSupportedError` for a duration unless `all_upgraded`.
     """
-    entries = _retention_entries(change)
-    command = RetainCommand(session, write.request.sequence, write.submission.floor, entries, encode_result(_DONE))
+    text = ", ".join(change.values or ())
+    age_s = _AGE.number(HISTORY_RETENTION, text) if _DURATION.fullmatch(text) else 0
+    if age_s and not all_upgraded:
+        raise FeatureNotSupportedError(
+            f"{HISTORY_RETENTION} cannot be a duration until all nodes are upgraded",
+            hint="Finish the upgrade, then try again.",
+        )
+    entries, result = RETENTION_ENTRIES if age_s else _retention_entries(change), encode_result(_DONE)
+    command = RetainCommand(session, write.request.sequence, write.submission.floor, entries, result, age_s)
     outcome = yield from propose_command(command)
     if isinstance(outcome, Conflicted):
         raise AssertionError(f"{command} reads nothing, so it cannot conflict")
@@ -123,4 +139,9 @@ def _retention_entries(change: ast.AlterSystem) -> int:
 def system_settings(source: ReadView | Transaction) -> dict[str, str]:
     """The settings that the state machine keeps, as of a view."""
     view = source if isinstance(source, ReadView) else source.view
-    return {HISTORY_RETENTION: str(retention_of(view.tree).entries)}
+    return {HISTORY_RETENTION: _shown_retention(view)}
+
+
+def _shown_retention(view: ReadView) -> str:
+    retention = retention_of(view.tree)
+    return _AGE(HISTORY_RETENTION, str(retention.age_s)) if retention.age_s else str(retention.entries)

@@ -50,6 +50,7 @@ decode_leaf: Final = msgspec.msgpack.Decoder(tuple[list[bytes], list[Record], li
 """Keys, records and long values from the content of a page; see `pages.format`."""
 
 version_of = itemgetter(0)
+_value_of = itemgetter(1)
 _edit_numbers: Iterator[int] = count(1)
 
 
@@ -77,10 +78,10 @@ class ValueSource(Protocol):
 class LongValue:
     """A value outside of its leaf: first in memory, then in pages of its own. All copies of the leaf share it.
 
-    Invariant: the object has either the value's bytes, or the value's location and a source to read it from.
+    Invariant: the object has the value's bytes, or its location and a source to read it from, or its `_origin`.
     """
 
-    __slots__ = ("_data", "_source", "length", "location", "owner")
+    __slots__ = ("_data", "_origin", "_source", "length", "location", "owner")
 
     def __init__(self, owner: int, data: bytes) -> None:
         self.owner = owner
@@ -88,6 +89,16 @@ class LongValue:
         self.location: Location | None = None
         self._data: bytes | None = data
         self._source: ValueSource | None = None
+        self._origin: LongValue | None = None
+
+    def __len__(self) -> int:
+        return self.length
+
+    def to_rewrite(self, owner: int) -> LongValue:
+        """A dirty copy of this stored value. It is not read until a checkpoint writes it to other pages."""
+        value = LongValue(owner, b"")
+        value.length, value._data, value._origin = self.length, None, self
+        return value
 
     @classmethod
     def stored(cls, location: Location, length: int, source: ValueSource) -> LongValue:
@@ -101,13 +112,15 @@ class LongValue:
         """Drop the bytes, which are now at `location`. They go last, because another thread may be reading."""
         self.location = location
         self._source = source
-        self._data = None
+        self._data = self._origin = None
 
     def read(self) -> bytes:
         """The value. Raises `DiskError` and `CorruptionError` if it has to be read from the page file."""
-        data = self._data
+        data, origin = self._data, self._origin
         if data is not None:
             return data
+        if origin is not None:
+            return origin.read()
         assert self._source is not None
         assert self.location is not None
         return self._source.read_value(self.location.ref)
@@ -175,6 +188,10 @@ class Leaf:
     def fill(self) -> int:
         """The number of keys."""
         return len(self.keys) if (packed := self.packed) is None else packed.fill
+
+    def tombstone_count(self, first: int = 0, end: int | None = None) -> int:
+        """The number of tombstones in these slots."""
+        return list(map(_value_of, self.records[first:end])).count(None)
 
     def copy(self, owner: int) -> Leaf:
         """A copy that the edit `owner` can change."""
@@ -303,6 +320,10 @@ class NodeSource(dict[Ref, Node]):
 
     def look_up(self, ref: Ref, _key: bytes, /) -> Node | Packed:
         """Like `self[ref]`, for a caller that wants one key. A `Packed` result has the record of that key."""
+        return self[ref]
+
+    def peek(self, ref: Ref, /) -> Node:
+        """Like `self[ref]`, for a caller that will not need the node again. So it displaces no other node."""
         return self[ref]
 
 

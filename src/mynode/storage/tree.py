@@ -17,7 +17,7 @@ can replace any node by a reference to a page.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from random import Random
 from typing import Final, final
 
@@ -31,6 +31,7 @@ from mynode.storage.nodes import (
     Epoch,
     Inner,
     Leaf,
+    Location,
     LongValue,
     Node,
     NodeSource,
@@ -73,8 +74,11 @@ class TreeReader:
         self.count = count
         self._nodes = nodes
 
-    def get(self, key: bytes) -> Record | None:
-        """The record of `key`, which may be a tombstone; None if there is none."""
+    def get(self, key: bytes, reads_long: bool = True) -> Record | None:
+        """The record of `key`, which may be a tombstone; None if there is none.
+
+        Without `reads_long`, a long value is returned as empty. That is enough to know its version and that it exists.
+        """
         node = self.root
         while isinstance(node, Inner):
             child = node.children[bisect_right(node.separators, key)]
@@ -92,7 +96,7 @@ class TreeReader:
         slot = bisect_left(keys, key)
         if slot < len(keys) and keys[slot] == key:
             record = node.records[slot]
-            if node.long is not None and key in node.long:
+            if node.long is not None and reads_long and key in node.long:
                 return record[0], node.long[key].read()
             return record
         return None
@@ -115,6 +119,43 @@ class TreeReader:
         while isinstance(node, Inner):
             node = self._child(node, 0)
         return node.keys[0]
+
+    def leaf_slots(
+        self, low: bytes, high: bytes | None, *, with_tombstones: bool = False
+    ) -> Iterator[tuple[bytes, Node | Ref]]:
+        """The leaves that may hold keys of the range, unread, each with the lowest key of the range that it can hold.
+
+        Reads inner nodes, and a single leaf. `peek` reads the others. `with_tombstones` skips the inner nodes that are
+        known to have none below them.
+        """
+        node, depth = self.root, 0
+        while isinstance(node, Inner):
+            node, depth = self._child(node, bisect_right(node.separators, low)), depth + 1
+        return self._leaf_slots(self.root, depth, low, high, with_tombstones)
+
+    def _leaf_slots(
+        self, node: Node, depth: int, low: bytes, high: bytes | None, with_tombstones: bool
+    ) -> Iterator[tuple[bytes, Node | Ref]]:
+        if isinstance(node, Leaf):
+            yield low, node
+            return
+        first = bisect_right(node.separators, low)
+        last = len(node.separators) if high is None else bisect_left(node.separators, high)
+        lows = (low, *node.separators[first:last])
+        if depth == 1:
+            yield from zip(lows, node.children[first : last + 1], strict=False)
+            return
+        for slot, begin in enumerate(lows, first):
+            child = node.children[slot]
+            if not (with_tombstones and isinstance(child, int) and not child & HAS_TOMBSTONES):
+                yield from self._leaf_slots(self._child(node, slot), depth - 1, begin, high, with_tombstones)
+
+    def peek(self, child: Node | Ref) -> Leaf:
+        """A leaf from `leaf_slots`, read without displacing anything from the cache."""
+        leaf = self._nodes.peek(child) if isinstance(child, int) else child
+        assert isinstance(leaf, Leaf)
+        leaf.unpack()
+        return leaf
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:
         """The newest version of the records, tombstones included, with low <= key < high; 0 if there are none.
@@ -445,20 +486,99 @@ class TreeEditor(TreeReader):
             return None
         return node
 
+    def keep_record(self, key: bytes, record: Record, new_key: bytes) -> None:
+        """Put the `record` of `key`, read without its long value, under `new_key`. The caller then overwrites `key`.
+
+        A long value changes its key without being read or written.
+        """
+        self.put(new_key, *record)
+        if record[1] == b"":
+            _, leaf = self._own_path(key)
+            if leaf.long and (value := leaf.long.pop(key, None)) is not None:
+                _, leaf = self._own_path(new_key)
+                leaf.long = {**(leaf.long or {}), new_key: value}
+
     def remove(self, key: bytes) -> bool:
         """Remove the record of `key` without leaving a tombstone; False if there was no record."""
-        if self.get(key) is None:
+        if self.get(key, False) is None:
             return False
         path, leaf = self._own_path(key)
         slot = bisect_left(leaf.keys, key)
-        version = leaf.records[slot][0]
-        del leaf.keys[slot]
-        del leaf.records[slot]
-        if leaf.long is not None:
-            self._drop_long_value(leaf, key)
-        self.count -= 1
-        self._mend_path(path, version)
+        self._remove_slots(path, leaf, slot, slot + 1)
         return True
+
+    def remove_tombstones(self, keys: Sequence[bytes]) -> None:
+        """Remove the records of these keys, which ascend and are all tombstones. Each leaf is visited once."""
+        start = 0
+        while start < len(keys):
+            path, leaf = self._own_path(keys[start])
+            end = bisect_right(keys, leaf.keys[-1], start)
+            removed, newest = set(keys[start:end]), leaf.newest_version()
+            leaf.records = [record for key, record in zip(leaf.keys, leaf.records, strict=True) if key not in removed]
+            leaf.keys = [key for key in leaf.keys if key not in removed]
+            self.count -= end - start
+            self._mend_path(path, newest)
+            start = end
+
+    def remove_range(self, low: bytes, high: bytes) -> int:
+        """Remove all records with low <= key < high, and return how many of them were tombstones.
+
+        Leaves inside the range are cut off their parent whole. Each is read once, because only the leaf knows its
+        number of records, its length and its long values; but no record is touched.
+        """
+        tombstones = 0
+        while (key := self.first_key(low)) is not None and key < high:
+            path, leaf = self._own_path(key)
+            if path and (end := bisect_right(path[-1][0].separators, high)) > path[-1][1] + 1:
+                parent, slot = path.pop()
+                tombstones += sum(self._drop_leaf(self.peek(child)) for child in parent.children[slot + 1 : end])
+                newest = parent.newest_version()
+                del parent.children[slot + 1 : end], parent.newest[slot + 1 : end]
+                parent.separators = parent.separators[:slot] + parent.separators[end - 1 :]
+                self._mend_path(path, newest)
+            else:
+                first, end = bisect_left(leaf.keys, key), bisect_left(leaf.keys, high)
+                tombstones += leaf.tombstone_count(first, end)
+                self._remove_slots(path, leaf, first, end)
+        return tombstones
+
+    def _drop_leaf(self, leaf: Leaf) -> int:
+        """Account for a leaf that leaves the tree. Returns the number of its tombstones."""
+        self.count -= len(leaf.keys)
+        self._drop(leaf)
+        for value in (leaf.long or {}).values():
+            self._drop(value)
+        return leaf.tombstone_count()
+
+    def _remove_slots(self, path: list[tuple[Inner, int]], leaf: Leaf, first: int, end: int) -> None:
+        newest = max(map(version_of, leaf.records[first:end]))
+        if leaf.long:
+            for key in leaf.keys[first:end]:
+                self._drop_long_value(leaf, key)
+        del leaf.keys[first:end], leaf.records[first:end]
+        self.count -= end - first
+        self._mend_path(path, newest)
+
+    def rewrite(self, key: bytes, is_misplaced: Callable[[Location], bool]) -> int:
+        """Make dirty whatever is misplaced on the way to the leaf of `key`, or among that leaf's long values.
+
+        No record changes. Returns how many pages the leaf and the values take, if they are to be written again.
+        """
+        node, locations = self.root, [self.root.location]
+        while isinstance(node, Inner):
+            child = node.children[bisect_right(node.separators, key)]
+            node = self._nodes.peek(child) if isinstance(child, int) else child
+            locations.append(node.location)
+        long = {key: value.location for key, value in (node.long or {}).items()}
+        moved = {key: location for key, location in long.items() if location and is_misplaced(location)}
+        if not moved and not any(location and is_misplaced(location) for location in locations):
+            return 0
+        _, leaf = self._own_path(key)
+        for long_key in moved:
+            assert leaf.long is not None
+            self._drop(leaf.long[long_key])
+            leaf.long[long_key] = leaf.long[long_key].to_rewrite(self._owner)
+        return sum(location.pages for location in (node.location, *moved.values()) if location)
 
     def _copy(self, node: Node) -> Node:
         """A copy of `node` that this editor may change."""
@@ -531,13 +651,13 @@ class TreeEditor(TreeReader):
             node = parent
 
     def _mend_path(self, path: list[tuple[Inner, int]], removed: Version) -> None:
-        """Correct marks and fill, from the leaf upwards, after a record of version `removed` has left the leaf.
+        """Correct marks and fill, from the leaf upwards, after records up to version `removed` have left it.
 
-        A parent's mark for the child changes only if it was `removed`: versions 3 9 5 without the 9 have the mark 5.
+        A parent's mark for the child can change unless it is newer: versions 3 9 5 without the 9 have the mark 5.
         """
         for parent, slot in reversed(path):
             child = self._child(parent, slot)
-            if parent.newest[slot] == removed:
+            if parent.newest[slot] <= removed:
                 parent.newest[slot] = child.newest_version()
             if child.fill() < MIN_FILL:
                 self._refill(parent, max(slot - 1, 0))

@@ -1,9 +1,7 @@
 from __future__ import annotations
 
-from mynode.base.limits import GARBAGE_PER_ENTRY
 from mynode.mvcc import keyspace
-from mynode.mvcc.garbage import Garbage
-from mynode.mvcc.tombstones import Tombstones
+from mynode.mvcc.trickle import GARBAGE_PER_ENTRY, Garbage, Tombstones
 from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor
 

@@ -1,8 +1,7 @@
 from __future__ import annotations
 
-from mynode.base.limits import TOMBSTONES_PER_ENTRY
 from mynode.mvcc import keyspace
-from mynode.mvcc.tombstones import Tombstones
+from mynode.mvcc.trickle import TOMBSTONES_PER_ENTRY, Tombstones
 from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
-from mynode.base.limits import HISTORY_VALUE_BYTES
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidDatetimeError,
@@ -15,6 +14,7 @@ from mynode.base.sql_errors import (
     UndefinedTableError,
 )
 from mynode.machine.machine import Machine
+from mynode.mvcc.trickle import HISTORY_VALUE_BYTES
 from mynode.raft.messages import Entry, EntryKind
 from mynode.session.api import Row
 from tests.support.page_engine import memory_engine

@@ -1,19 +1,22 @@
-"""checkpointer: writes the applied state to disk from time to time, sends it as a snapshot, and installs snapshots."""
+"""checkpointer: writes the applied state to disk from time to time, compacts the file, sends and installs snapshots."""
 
 from __future__ import annotations
 
-from typing import Final, assert_never
+from collections.abc import Callable, Iterator
+from typing import Final, TypeVar, assert_never
 
 import structlog
 import trio
 
 from mynode.actors.log_store import RunBlocking, in_thread
+from mynode.actors.plumbing.errand_messages import Compaction
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.protocol import (
-    BeginCheckpoint,
+    BetweenEntries,
     CheckpointDone,
     FinishInstall,
     LogMessage,
+    LookAtPages,
     PagesMessage,
     RaftMessage,
     ReplaceMachine,
@@ -22,15 +25,23 @@ from mynode.actors.protocol import (
 from mynode.base.disk import Disk
 from mynode.base.errors import CorruptionError, DiskFullError
 from mynode.base.ids import LogIndex, Term
-from mynode.base.limits import CHECKPOINT_BYTES, CHECKPOINT_ENTRIES, SNAPSHOT_IDLE_S
+from mynode.base.limits import (
+    CHECKPOINT_BYTES,
+    CHECKPOINT_ENTRIES,
+    MAX_LOG_MARGIN_BYTES,
+    MIN_LOG_MARGIN_BYTES,
+    SNAPSHOT_IDLE_S,
+)
 from mynode.machine.machine import Machine
 from mynode.raft.effects import InstallSnapshot, LoadSnapshot, Snapshot, StoreSnapshotChunk
 from mynode.raft.events import SnapshotInstalled, SnapshotLoaded, SnapshotStored
 from mynode.raft.membership import encode_membership
 from mynode.storage.incoming_snapshot import IncomingSnapshot, finish_install, part_checksum
 from mynode.storage.pages import PageEngine
-from mynode.storage.pages.checkpoint import PageCheckpoint
+from mynode.storage.pages.compaction import LENIENT, THOROUGH, WORTHWHILE_PAGES, compact
 from mynode.storage.pages.held import HeldCheckpoint
+
+T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
@@ -38,6 +49,10 @@ CHECKPOINT_INTERVAL_S: Final = 30.0
 """A checkpoint begins after this time, after `limits.CHECKPOINT_ENTRIES` or after `limits.CHECKPOINT_BYTES`, whichever
 comes first."""
 _LOOK_INTERVAL_S: Final = 1.0
+_REPLACED_NODES: Final = 100_000
+"""Dropping a large table writes little, but the list of its pages waits in memory for a checkpoint."""
+_REST_S: Final = 0.003
+"""Between two steps of a compaction, so that statements get most of the time."""
 
 
 class CheckpointerActor:
@@ -82,26 +97,52 @@ class CheckpointerActor:
         self._is_disk_full = False
         self._held: dict[LogIndex, tuple[HeldCheckpoint, float]] = {}
         """The checkpoints that are being sent, by index, and when a follower last asked for a chunk of each."""
+        self._last_s = 0.0
+        self._wanted: LogIndex = 0
+        self._compacted: LogIndex = 0
+        """The version of the last VACUUM FULL that has asked for a compaction, and of the last that has got one."""
+        self._stubborn_pages = 0
+        """The free pages that the last compaction could not return."""
+
+    def file_bytes(self) -> int:
+        """The size of the page file."""
+        return self._engine.file_bytes()
+
+    def want_compaction(self, version: LogIndex) -> Compaction:
+        """Compact thoroughly, once this version is applied. Asking again tells how far that is."""
+        if version > self._wanted:
+            self._wanted = version
+            self._inbox.post(LookAtPages())
+        is_done = version <= self._compacted
+        return Compaction(not is_done and version <= self._engine.applied_index, is_done)
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
-        last_s = self._last_part_s = trio.current_time()
+        self._last_s = self._last_part_s = trio.current_time()
         while True:
             for message in await self._next_messages():
                 await self._handle(message)
             await self._release_idle()
-            waiting = self._engine.applied_index - self._engine.durable_index
-            if (
-                waiting >= self._checkpoint_entries
-                or self._engine.unwritten_bytes >= CHECKPOINT_BYTES
-                or (waiting and trio.current_time() - last_s >= CHECKPOINT_INTERVAL_S)
-            ):
-                await self._checkpoint()
-                last_s = trio.current_time()
+            if self._compacted < (wanted := self._wanted) <= self._engine.applied_index:
+                await self._compact(THOROUGH, keeps_margin=False)
+                self._compacted = wanted
+            elif self._is_checkpoint_due():
+                written_pages = await self._checkpoint()
+                if written_pages is not None and self._has_surplus(written_pages):
+                    await self._compact(LENIENT, keeps_margin=True)
+
+    def _is_checkpoint_due(self) -> bool:
+        engine = self._engine
+        return (
+            engine.applied_index - engine.durable_index >= self._checkpoint_entries
+            or engine.unwritten_bytes >= CHECKPOINT_BYTES
+            or engine.replaced_count >= _REPLACED_NODES
+            or trio.current_time() - self._last_s >= CHECKPOINT_INTERVAL_S
+        )
 
     async def _next_messages(self) -> list[PagesMessage]:
         """The waiting messages; empty when it is time to check whether a checkpoint is due."""
-        with trio.move_on_after(_LOOK_INTERVAL_S):
+        with trio.move_on_after(_LOOK_INTERVAL_S if self._wanted <= self._compacted else _LOOK_INTERVAL_S / 20):
             return await self._inbox.drain()
         return []
 
@@ -114,34 +155,67 @@ class CheckpointerActor:
             case InstallSnapshot(_, snapshot):
                 installed = await self._install(snapshot)
                 await self._raft.send(SnapshotInstalled(snapshot.index, snapshot.term, installed=installed))
+            case LookAtPages():
+                pass
             case _:
                 assert_never(message)
 
     # --- checkpoints -------------------------------------------------------------------------------------------------
 
-    async def _checkpoint(self) -> None:
+    async def _checkpoint(self, *, force: bool = False, keeps_margin: bool = True) -> int | None:
+        """Returns the number of pages written, which is 0 if nothing was new; None if the disk is full."""
         engine = self._engine
         try:
-            checkpoint = await self._begin()
+            checkpoint = await self._between_entries(lambda: engine.begin_checkpoint(force=force))
             if checkpoint is None:
-                return
+                return 0
             while checkpoint.write_slice():
                 await trio.lowlevel.checkpoint()
             await self._run_blocking(checkpoint.commit)
         except DiskFullError as error:
             self._warn_full("the checkpoint", error)
-        else:
-            self._is_disk_full = False
-            log.debug("checkpoint", applied=checkpoint.applied_index, pages=checkpoint.pages_written)
-            await self._raft.send(CheckpointDone(checkpoint.applied_index, engine.log_needed_after))
+            return None
+        finally:
+            self._last_s = trio.current_time()
+        self._is_disk_full = False
+        log.debug("checkpoint", applied=checkpoint.applied_index, pages=checkpoint.pages_written)
+        margin = max(MIN_LOG_MARGIN_BYTES, min(engine.file_bytes(), MAX_LOG_MARGIN_BYTES)) if keeps_margin else 0
+        await self._raft.send(CheckpointDone(checkpoint.applied_index, engine.log_needed_after, margin))
+        return checkpoint.pages_written
 
-    async def _begin(self) -> PageCheckpoint | None:
-        """Begin a checkpoint; None if nothing is new. The state machine does it, as it may be inside a large entry."""
-        begun: list[PageCheckpoint | None] = []
+    async def _between_entries(self, work: Callable[[], T]) -> T:
+        """The state machine does this work, since it may be inside a large entry now."""
+        results: list[T] = []
         done = trio.Event()
-        await self._state_machine.send(BeginCheckpoint(lambda: begun.append(self._engine.begin_checkpoint()), done))
+        await self._state_machine.send(BetweenEntries(lambda: results.append(work()), done))
         await done.wait()
-        return begun[0]
+        return results.pop()
+
+    # --- compaction --------------------------------------------------------------------------------------------------
+
+    def _has_surplus(self, written_pages: int) -> bool:
+        """Whether far more pages are unused than the next checkpoints would take, if they are like the last one."""
+        status, needed = self._engine.status(), 4 * written_pages + WORTHWHILE_PAGES
+        self._stubborn_pages = min(self._stubborn_pages, status.free_pages)
+        return status.unread_pages > needed or (
+            status.free_pages > max(LENIENT * status.pages, needed + self._stubborn_pages)
+        )
+
+    async def _compact(self, tolerance: float, *, keeps_margin: bool) -> None:
+        """Ends early if the disk is full, or if a snapshot replaces the file."""
+        engine = self._engine
+        steps, before = compact(engine, tolerance), engine.file_bytes()
+        while (needs_checkpoint := await self._between_entries(lambda: _next_step(steps))) is not None:
+            if not (needs_checkpoint or self._is_checkpoint_due()):
+                await trio.sleep(_REST_S)
+            elif await self._checkpoint(force=True, keeps_margin=keeps_margin) is None:
+                break
+            for message in self._inbox.clear():
+                await self._handle(message)
+            if self._engine is not engine:
+                return
+        self._stubborn_pages = engine.status().free_pages
+        log.debug("page file compacted", bytes_before=before, bytes_after=engine.file_bytes())
 
     def _warn_full(self, what: str, error: DiskFullError) -> None:
         """Log this once, until a checkpoint succeeds again."""
@@ -218,6 +292,15 @@ class CheckpointerActor:
     def _open_installed(self) -> tuple[PageEngine, Machine]:
         engine = PageEngine.open(self._disk, cache_bytes=self._engine.cache_bytes)
         return engine, Machine(engine)
+
+
+def _next_step(steps: Iterator[bool]) -> bool | None:
+    """None at the end. A damaged page ends the compaction, but not the node: statements may never need that page."""
+    try:
+        return next(steps, None)
+    except CorruptionError as error:
+        log.warning("the page file is damaged and was not compacted", reason=str(error))
+        return None
 
 
 def _read_part(held: HeldCheckpoint, load: LoadSnapshot) -> tuple[bytes, int]:

@@ -9,7 +9,7 @@ The requests and responses that wait together share a frame. Either can be lost,
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import datetime
 from functools import partial
 from math import inf
@@ -23,12 +23,16 @@ from trio_util import AsyncValue
 from mynode.actors.auxiliary.numbers import DrawTask, NumbersActor, NumberTask
 from mynode.actors.plumbing.errand_messages import (
     BackendList,
+    Compact,
+    Compaction,
     ErrandMessage,
     ErrandRequest,
     ErrandResponse,
     Failed,
+    FindOldest,
     ListBackends,
     NotHere,
+    Oldest,
     PeerErrand,
     Result,
     SignalBackend,
@@ -40,7 +44,7 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import LocksMessage, LookAtLocks
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import NodeId
+from mynode.base.ids import NodeId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_PEERS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.base.pausing import Errand, wait_for
@@ -55,6 +59,7 @@ from mynode.relation.counter_records import (
     WriteState,
 )
 from mynode.session.backends import Backends, node_of
+from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList, LockQuestion
 from mynode.sql.functions.sleeping import Sleep
@@ -98,6 +103,10 @@ class ErrandsActor:
     Args:
         is_available: returns whether all members understand errands.
         has_locks: whether a node's release of MyNode takes part in locking.
+        compact: answers `Compact`.
+
+    Attributes:
+        vacuum: carries out VACUUM FULL. The collector sets it.
 
     Invariant: `_asked` has the requests to other nodes that have no response yet.
     """
@@ -114,6 +123,7 @@ class ErrandsActor:
         has_locks: Callable[[NodeId], bool],
         members: Callable[[], Iterable[NodeId]],
         backends: Backends,
+        compact: Callable[[Version], Compaction],
         now: Callable[[], datetime],
         random: Random,
     ) -> None:
@@ -133,10 +143,12 @@ class ErrandsActor:
         self._members = members
         self._backends = backends
         self._now = now
+        self._compact = compact
+        self.vacuum: Callable[[Vacuum], Awaitable[None]]
         self._silent: set[NodeId] = set()
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
-        backends.locks = backends.blockers = wait_for
+        backends.locks = backends.blockers = backends.vacuum = wait_for
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
 
     # --- called by statements -----------------------------------------------------------------------------------------
@@ -153,11 +165,25 @@ class ErrandsActor:
             case ListWaits():
                 waits = await self._ask_about_locks(errand)
                 return waits if isinstance(waits, LockList) else None
+            case Vacuum():
+                return await self.vacuum(errand)
             case ListBackends():
                 return await self._list_backends(errand)
             case SignalBackend(pid):
                 return await self._ask(node_of(pid), errand) == Signalled(was_found=True)
         return unreachable(f"no actor is responsible for {errand}")
+
+    async def ask_all(self, errand: FindOldest | Compact) -> dict[NodeId, Result]:
+        """The answers of this node and of all others that understand errands; `NotHere` for those that are silent."""
+        answers: dict[NodeId, Result] = {}
+
+        async def ask(node: NodeId) -> None:
+            answers[node] = await self._ask(node, errand)
+
+        async with trio.open_nursery() as nursery:
+            for node in (self._node_id, *self._peers_for(None)):
+                nursery.start_soon(ask, node)
+        return answers
 
     def _peers_for(self, pid: int | None) -> list[NodeId]:
         peers = self._members() if self.is_available() else ()
@@ -321,6 +347,10 @@ class ErrandsActor:
             self.numbers.inbox.post(errand)
         elif isinstance(errand, ListBackends):
             answer(BackendList(tuple(self._backends.rows(errand.pid, self._now()))))
+        elif isinstance(errand, FindOldest):
+            answer(Oldest(self._access.newest_view.version, self._backends.oldest_version()))
+        elif isinstance(errand, Compact):
+            answer(self._compact(errand.version))
         elif isinstance(errand, SignalBackend):
             answer(Signalled(self._backends.signal(errand.pid, errand.terminates)))
         elif isinstance(errand, LockQuestion):

@@ -67,8 +67,36 @@ class Signalled(Frozen, tag="signalled"):
     was_found: bool
 
 
-PeerErrand: TypeAlias = CounterErrand | ReturnNumbers | ListBackends | SignalBackend | LockQuestion
-Result: TypeAlias = BackendList | Signalled | LockList | Blockers | Grant | SequenceState | NotHere | Failed
+class FindOldest(Errand, tag="find oldest"):
+    """Asks which versions a node's sessions still need. Result: `Oldest`."""
+
+
+class Oldest(Frozen, tag="oldest"):
+    """The node's newest version, and `Backends.oldest_version`."""
+
+    applied: _Number
+    needed: _Number | None
+
+
+class Compact(Errand, tag="compact"):
+    """Asks a node to compact its files once it has applied this version. Result, at once: `Compaction`."""
+
+    version: _Number
+
+
+class Compaction(Frozen, tag="compaction"):
+    """How far the node is. If it is neither running nor done, the node is behind."""
+
+    is_running: bool
+    is_done: bool
+
+
+PeerErrand: TypeAlias = (
+    FindOldest | Compact | CounterErrand | ReturnNumbers | ListBackends | SignalBackend | LockQuestion
+)
+Result: TypeAlias = (
+    Oldest | Compaction | BackendList | Signalled | LockList | Blockers | Grant | SequenceState | NotHere | Failed
+)
 
 
 class ErrandRequest(Frozen, tag=100):

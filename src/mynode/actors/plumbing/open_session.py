@@ -9,6 +9,7 @@ from math import inf
 from typing import Final
 
 import structlog
+import trio
 
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.health import Health, Trouble
@@ -16,11 +17,13 @@ from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.plumbing.turns import SMALL_BYTES, Seat, Turns
 from mynode.base.errors import CorruptionError, MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.limits import IDLE_IN_TRANSACTION_TIMEOUT_S, VIEW_TIMEOUT_S
+from mynode.base.ids import Version
+from mynode.base.limits import IDLE_HOLD_S, IDLE_VIEW_S
 from mynode.session.api import StatementReply, StatementRequest, TransactionStatus
 from mynode.session.backends import terminated
 from mynode.session.session import Session
 from mynode.session.statistics import StatementCounts
+from mynode.session.vacuum import Vacuum
 
 log = structlog.get_logger(__name__)
 
@@ -36,9 +39,9 @@ class Timeouts(Frozen):
         logged_s: statements that take at least this long are logged.
     """
 
-    idle_in_transaction_s: float = IDLE_IN_TRANSACTION_TIMEOUT_S
+    idle_in_transaction_s: float = inf
     statement_s: float = 0
-    view_s: float = VIEW_TIMEOUT_S
+    view_s: float = inf
     logged_s: float = inf
 
 
@@ -78,9 +81,9 @@ class Interruption:
 class OpenSession:
     """Its owner is the session's task while a statement runs alone, and rpc_front at all other times.
 
-    A transaction that has written and is idle for too long is rolled back. A view that is held for too long is
-    released, because it prevents pages from being reused: an idle transaction gets a new view with its next statement,
-    and a running statement that reads the old view ends.
+    A view prevents pages from being reused. So a transaction that is idle for `IDLE_VIEW_S` releases its view, unless a
+    cursor reads it, and gets it back with its next statement. If `timeouts` say so, an idle transaction that has
+    written is rolled back, and a view that is too old is released even if that ends a cursor or a running statement.
 
     Args:
         wake: asks rpc_front to call `release_idle` soon.
@@ -129,8 +132,12 @@ class OpenSession:
         self._ending: MyNodeError | None = None
         """Why the transaction must end as soon as the session is idle."""
         self._idle_deadline = inf
+        self._idle_since = 0.0
+        self._first_version: Version = 0
+        """The node's newest version when the transaction began, or the statement if there is none."""
         backend = session.data.backend
         backend.effect, backend.roll_back = lambda: self.effect, self._terminate
+        backend.oldest_version = self._oldest_version
 
     @property
     def is_in_transaction(self) -> bool:
@@ -146,6 +153,17 @@ class OpenSession:
         self.started, self._rows, self._sqlstate, self._is_running = now, 0, None, True
         if (block := self._data.block) is None or not block.holds_view:
             self.view_deadline = inf
+            if block is None:
+                self._first_version = self._access.newest_view.version
+
+    def _oldest_version(self) -> Version | None:
+        block = self._data.block
+        if block is None:
+            return self._first_version if self._is_running and not isinstance(self.effect, Vacuum) else None
+        if not self._is_running and (not block.can_time_out or trio.current_time() - self._idle_since > IDLE_HOLD_S):
+            return None
+        transaction = block.transaction
+        return self._first_version if transaction is None else min(self._first_version, transaction.version)
 
     def deadline(self, request: StatementRequest) -> float:
         """When the statement must end, by the limits of its client, its session and the node."""
@@ -189,6 +207,7 @@ class OpenSession:
             session.data.settle_advisory_locks()
         self.is_holding = session.is_holding
         if self.is_holding:
+            self._idle_since = now
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
             self._give_back()
         else:
@@ -205,7 +224,10 @@ class OpenSession:
             return inf
         if self._ending is not None:
             return self.started
-        return min(self._idle_deadline, self.view_deadline) if block and block.holds_view else self._idle_deadline
+        return min(self._idle_deadline, self._view_release()) if block and block.holds_view else self._idle_deadline
+
+    def _view_release(self) -> float:
+        return min(self.view_deadline, inf if len(self._data.cursors) else self._idle_since + IDLE_VIEW_S)
 
     def release_idle(self, now: float) -> None:
         """Release what an idle session must not hold any longer."""
@@ -218,7 +240,7 @@ class OpenSession:
         elif now >= self._idle_deadline:
             session.time_out_transaction()
             self._idle_deadline = inf
-        elif now >= self.view_deadline and session.holds_view:
+        elif session.holds_view and now >= self._view_release():
             session.let_go_of_view()
         self.send_releases()
 

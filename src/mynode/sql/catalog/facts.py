@@ -36,6 +36,7 @@ from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
+from mynode.storage.pages.sizes import stored_bytes
 from mynode.values.types import REGCLASS, REGNAMESPACE, REGPROC, REGPROCEDURE, REGROLE, REGTYPE, Row, SqlType
 
 _SAMPLED: Final = 32
@@ -329,10 +330,5 @@ class CatalogFacts:
         return sum(map(self._size, prefixes))
 
     def _size(self, prefix: bytes) -> int:
-        """The approximate size in bytes of the records with this prefix, extrapolated from the first few."""
-        view = self._transaction.view
-        sample = list(islice(view.scan(prefix, prefix + ABOVE), _SAMPLED))
-        if not sample:
-            return 0
-        bytes_per_record = sum(len(key) + len(value) for key, value in sample) / len(sample)
-        return int(bytes_per_record * max(len(sample), view.tree.estimated_count(prefix, prefix + ABOVE)))
+        """What the committed records with this prefix take in the page file."""
+        return stored_bytes(self._transaction.view.tree, prefix, prefix + ABOVE)

@@ -10,6 +10,8 @@
 | checkpoint | writing the dirty nodes in slices, and making them durable |
 | held | a checkpoint as the bytes of a snapshot |
 | engine | `PageEngine`, which ties these together |
+| compaction | returning free pages to the file system |
+| sizes | how much of the file a range of keys takes |
 | check | verifying a page file offline |
 """
 

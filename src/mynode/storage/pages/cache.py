@@ -100,6 +100,10 @@ class NodeCache(NodeSource):
                     return packed
         return self[ref]
 
+    def peek(self, ref: Ref) -> Node:
+        """See `NodeSource.peek`."""
+        return self.get(ref) or self._old.get(ref) or self._file.read_node(ref)
+
     def add(self, node: Node) -> None:
         """Add a node that has just been written and so has become clean."""
         assert node.location is not None

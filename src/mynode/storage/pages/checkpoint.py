@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager
 from enum import Enum
 from typing import Final
@@ -12,7 +12,7 @@ from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant
 from mynode.storage.nodes import Inner, Leaf, Location, Node, Replaced
 from mynode.storage.pages.cache import NodeCache
-from mynode.storage.pages.format import Kind, LogPoint, Meta, encode_inner, encode_leaf, pages_of, written
+from mynode.storage.pages.format import PAGE_BYTES, Kind, LogPoint, Meta, encode_inner, encode_leaf, pages_of, written
 from mynode.storage.pages.ledger import GivenUp, PageLedger
 from mynode.storage.pages.page_file import PageFile
 from mynode.storage.tree import Tree
@@ -110,7 +110,8 @@ class PageCheckpoint:
                 free_list=free_list.ref,
             )
             self._file.write_meta(meta)
-            self._ledger.give_up(GivenUp(number, self._epoch, locations))
+            self._file.shorten(meta.page_count)
+            self._ledger.give_up(GivenUp.of(number, self._epoch, locations))
             self._state = State.DURABLE
             self._on_end(meta, [free_list])
 
@@ -164,10 +165,24 @@ class PageCheckpoint:
     def _write_long_values(self, leaf: Leaf) -> Iterator[bool]:
         for value in (leaf.long or {}).values():
             if value.location is None:
-                value.move_to(self._write(Kind.VALUE, value.read()), self._file)
+                value.move_to((yield from self._write_value(value.read())), self._file)
                 if self.pages_written >= self._slice_end:
                     self._slice_end = self.pages_written + SLICE_PAGES
                     yield True
+
+    def _write_value(self, content: bytes) -> Generator[bool, None, Location]:
+        """Like `_write`, but a value that is longer than a slice takes several."""
+        pages = pages_of(len(content))
+        if pages <= SLICE_PAGES:
+            return self._write(Kind.VALUE, content)
+        page = self._ledger.space.allocate(pages)
+        try:
+            location = yield from self._file.write_long_run(page, Kind.VALUE, content, SLICE_PAGES * PAGE_BYTES)
+        except DiskFullError:
+            self._ledger.space.release((page, pages))
+            raise
+        self.pages_written += pages
+        return location
 
     def _write(self, kind: Kind, content: bytes, *, tombstones: bool = False) -> Location:
         """Write a run to free pages."""

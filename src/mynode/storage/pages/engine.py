@@ -28,6 +28,8 @@ class PageStatus(Frozen):
     pages: int
     free_pages: int
     waiting_pages: int
+    unread_pages: int
+    """The waiting pages that no read view holds."""
     cache_bytes: int
     cache_misses: int
 
@@ -163,6 +165,11 @@ class PageEngine:
         self._applied = applied
         self.unwritten_bytes += written_bytes
 
+    @property
+    def replaced_count(self) -> int:
+        """How many nodes and values the next checkpoint will give up."""
+        return len(self._replaced)
+
     def begin_checkpoint(self, *, force: bool = False) -> PageCheckpoint | None:
         """Begin to make the newest tree durable; None if it is durable already, unless `force` is set.
 
@@ -180,7 +187,9 @@ class PageEngine:
         replaced, self._replaced, self._carried = self._carried + self._replaced, [], []
         epoch = self._nodes.epoch.number
         self._begin_epoch(epoch + 1)
-        self._checkpoint_epoch = self._nodes.epoch
+        # Only later checkpoints can give up what the newest tree reaches. In the old epoch, it would keep the pages of
+        # this one from becoming free for as long as nothing is written.
+        self._checkpoint_epoch = self._tree.epoch = self._nodes.epoch
         return PageCheckpoint(
             self._file,
             self._ledger,
@@ -227,6 +236,7 @@ class PageEngine:
             pages=space.end,
             free_pages=space.pages,
             waiting_pages=self._ledger.waiting_pages,
+            unread_pages=self._ledger.unread_pages(self._oldest_epoch()),
             cache_bytes=self._nodes.bytes,
             cache_misses=self._nodes.misses,
         )

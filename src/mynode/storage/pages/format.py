@@ -37,6 +37,7 @@ The meta of checkpoint n - 1 stays intact, with everything that it reaches:
 2. Sync.
 3. Write the meta over the older one.
 4. Sync.
+5. Cut off the free pages at the end of the file. A file may be longer or shorter than its meta says, by free pages.
 
 For example, checkpoint 8 writes a tree in which one of two leaves has changed:
 
@@ -57,7 +58,7 @@ from __future__ import annotations
 
 import struct
 from bisect import bisect_left
-from collections.abc import Iterable
+from collections.abc import Generator, Iterable
 from enum import IntEnum
 from operator import itemgetter
 from typing import Any, Final
@@ -159,6 +160,20 @@ def encode_run(page: int, kind: Kind, content: bytes, *, tombstones: bool = Fals
     return data, Location(crc << (_PAGE_BITS + 1) | page << 1 | tombstones, pages)
 
 
+def encode_long_run(page: int, kind: Kind, content: bytes, step: int) -> Generator[tuple[int, bytes], None, Location]:
+    """Like `encode_run`, in pieces of at most `step` bytes, each with its offset in the run. The header comes last."""
+    rest = _REST_OF_HEADER.pack(len(content), kind)
+    crc: int = google_crc32c.extend(page, rest)
+    for start in range(0, len(content), step):
+        piece = content[start : start + step]
+        crc = google_crc32c.extend(crc, piece)
+        yield HEADER_BYTES + start, piece
+    pages, end = pages_of(len(content)), HEADER_BYTES + len(content)
+    yield end, bytes(pages * PAGE_BYTES - end)
+    yield 0, _CRC.pack(crc) + rest
+    return Location(crc << (_PAGE_BITS + 1) | page << 1, pages)
+
+
 def page_of(ref: Ref) -> int:
     """The number of the first page that `ref` refers to."""
     return ref >> 1 & MAX_PAGES - 1
@@ -185,11 +200,18 @@ def run_pages(head: bytes, page: int) -> int:
     return pages_of(_HEADER.unpack_from(head)[1])
 
 
-def decode_run(data: bytes, page: int, ref: Ref | None = None) -> tuple[Kind, bytes]:
+def content_length(head: bytes) -> int:
+    """The length of a run's content, by its unchecked header."""
+    length: int = _HEADER.unpack_from(head)[1]
+    return length
+
+
+def decode_run(data: bytes, page: int, ref: Ref | None = None, content: bytes | None = None) -> tuple[Kind, bytes]:
     """Kind and content of the run at `page`, whose bytes are `data`.
 
     Args:
         ref: the reference that led to the run; None for a meta.
+        content: given if it was read separately; then `data` needs only the header.
 
     Raises:
         CorruptionError: the checksum is wrong, or differs from the checksum in `ref`.
@@ -197,16 +219,17 @@ def decode_run(data: bytes, page: int, ref: Ref | None = None) -> tuple[Kind, by
     if len(data) < HEADER_BYTES:
         raise _damaged(page, "the file ends before this page")
     crc, length, kind = _HEADER.unpack_from(data)
-    end = HEADER_BYTES + length
-    if end > len(data):
+    if content is None:
+        content = data[HEADER_BYTES : HEADER_BYTES + length]
+    if len(content) < length:
         raise _damaged(page, "the page is longer than the file, or its header is damaged")
-    if google_crc32c.extend(page, data[_CRC.size : end]) != crc:
+    if google_crc32c.extend(google_crc32c.extend(page, data[_CRC.size : HEADER_BYTES]), content) != crc:
         raise _damaged(page, "the page's checksum is wrong")
     if ref is not None and ref >> (_PAGE_BITS + 1) != crc:
         raise _damaged(page, "the page's content is not what its parent refers to; a write was lost")
     if kind not in _KINDS:
         raise _damaged(page, f"the page is of an unknown kind, {kind}")
-    return _KINDS[kind], data[HEADER_BYTES:end]
+    return _KINDS[kind], content
 
 
 _KINDS: Final = {int(kind): kind for kind in Kind}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict, defaultdict
 from collections.abc import Iterable
 
 from mynode.base.invariant import invariant
@@ -12,7 +11,10 @@ from mynode.storage.pages.format import Extent
 class FreeSpace:
     """The free pages below `end`, the size of the file in pages. When no extent is long enough, the file grows.
 
-    Invariants (`check_invariants`): extents do not overlap or touch, and lie below `end`; the three indexes agree.
+    Pages are taken from the first extent that is long enough. So the data gathers at the beginning of the file, and its
+    end becomes free and can be cut off. The tightest fit would leave data all over the file.
+
+    Invariants (`check_invariants`): extents do not overlap or touch, and lie below `end`; the two indexes agree.
     """
 
     def __init__(self, extents: Iterable[Extent], end: int) -> None:
@@ -21,8 +23,10 @@ class FreeSpace:
         """How many pages are free."""
         self._length_at: dict[int, int] = {}
         self._start_before: dict[int, int] = {}
-        self._starts_by_length: dict[int, OrderedDict[int, None]] = defaultdict(OrderedDict)
-        """A plain dict would step over all deleted entries each time it looks for the first."""
+        self._starts: list[int] | None = None
+        """Where the extents begin, in order; None after a release. A checkpoint releases first, and then allocates."""
+        self._first_fit: dict[int, int] = {}
+        """By a number of pages: no extent before this one in `_starts` is long enough."""
         for extent in extents:
             self.release(extent)
 
@@ -34,24 +38,36 @@ class FreeSpace:
         return sorted(self._length_at.items())
 
     def allocate(self, pages: int) -> int:
-        """Take `pages` consecutive pages from the shortest extent that is long enough; returns the first one."""
-        length = pages if pages in self._starts_by_length else self._shortest_over(pages)
-        if length is None:
-            start = self.end
+        """Take `pages` consecutive pages; returns the first one."""
+        if self._starts is None:
+            self._starts, self._first_fit = sorted(self._length_at), {}
+        starts, at = self._starts, self._first_fit.get(pages)
+        if at is None:
+            at = max((at for fewer, at in self._first_fit.items() if fewer < pages), default=0)
+        while at < len(starts) and self._length_at.get(starts[at], 0) < pages:
+            at += 1
+        self._first_fit[pages] = at
+        if at == len(starts):
             self.end += pages
-            return start
-        start = next(iter(self._starts_by_length[length]))
+            return self.end - pages
+        start = starts[at]
+        length = self._length_at[start]
         self._take_out(start, length)
         if length > pages:
+            starts[at] = start + pages
             self._put_in(start + pages, length - pages)
         return start
 
-    def _shortest_over(self, pages: int) -> int | None:
-        return min((length for length in self._starts_by_length if length > pages), default=None)
+    def trim(self) -> None:
+        """Move `end` back over the free pages before it."""
+        if (start := self._start_before.get(self.end)) is not None:
+            self._take_out(start, self.end - start)
+            self.end, self._starts = start, None
 
     def release(self, extent: Extent) -> None:
         """Make these pages free. For example, pages 5 to 6 join the free pages 3 to 4 and 7 to 9 into one extent."""
         start, length = extent
+        self._starts = None
         before = self._start_before.get(start)
         if before is not None:
             before_length = start - before
@@ -66,15 +82,10 @@ class FreeSpace:
     def _put_in(self, start: int, length: int) -> None:
         self._length_at[start] = length
         self._start_before[start + length] = start
-        self._starts_by_length[length][start] = None
         self.pages += length
 
     def _take_out(self, start: int, length: int) -> None:
         del self._length_at[start], self._start_before[start + length]
-        starts = self._starts_by_length[length]
-        del starts[start]
-        if not starts:
-            del self._starts_by_length[length]
         self.pages -= length
 
     def check_invariants(self) -> None:
@@ -88,9 +99,5 @@ class FreeSpace:
         invariant(
             self._start_before == {start + length: start for start, length in extents},
             "the index by end matches the extents",
-        )
-        by_length = {(length, start) for length, starts in self._starts_by_length.items() for start in starts}
-        invariant(
-            by_length == {(length, start) for start, length in extents}, "the index by length matches the extents"
         )
         invariant(self.pages == sum(length for _, length in extents), "free pages are counted")

@@ -28,10 +28,12 @@ class GivenUp(Frozen):
     checkpoint: int
     epoch: int
     locations: list[Location]
+    pages: int
 
-    def pages(self) -> int:
-        """How many pages these locations take."""
-        return sum(location.pages for location in self.locations)
+    @classmethod
+    def of(cls, checkpoint: int, epoch: int, locations: list[Location]) -> GivenUp:
+        """Counts the pages."""
+        return cls(checkpoint, epoch, locations, sum(location.pages for location in locations))
 
 
 class PageLedger:
@@ -56,20 +58,26 @@ class PageLedger:
     def __init__(self, free: Iterable[Extent], given_up: Iterable[Extent], checkpoint: int, page_count: int) -> None:
         """The arguments are as in the newest meta and its free list."""
         self.space = FreeSpace(free, page_count)
-        self._waiting = deque((GivenUp(checkpoint, 0, [location_of(extent) for extent in given_up]),))
+        self._waiting = deque((GivenUp.of(checkpoint, 0, [location_of(extent) for extent in given_up]),))
 
     @property
     def waiting_pages(self) -> int:
         """How many pages are given up but not free yet."""
-        return sum(item.pages() for item in self._waiting)
+        return sum(item.pages for item in self._waiting)
+
+    def unread_pages(self, oldest_epoch: int) -> int:
+        """How many of `waiting_pages` wait only for further checkpoints, and not for a reader."""
+        return sum(item.pages for item in self._waiting if item.epoch < oldest_epoch)
 
     def give_up(self, item: GivenUp) -> None:
         """Note what a checkpoint no longer reaches, now that it is durable."""
         self._waiting.append(item)
 
     def reclaim(self, durable_checkpoint: int, oldest_epoch: int, nodes: NodeCache) -> Iterator[None]:
-        """Free the pages that nobody can reach, some in each step. No living tree has an epoch before
-        `oldest_epoch`."""
+        """Free the pages that nobody can reach, some in each step, and give up the free pages at the end of the file.
+
+        No living tree has an epoch before `oldest_epoch`.
+        """
         waiting = self._waiting
         while waiting and waiting[0].checkpoint < durable_checkpoint and waiting[0].epoch < oldest_epoch:
             locations = waiting[0].locations
@@ -80,6 +88,7 @@ class PageLedger:
                 del locations[-_LOCATIONS_PER_STEP:]
                 yield
             waiting.popleft()
+        self.space.trim()
 
     def make_free_list(self, given_up: list[Location]) -> tuple[int, bytes]:
         """Allocate and encode the free list of a checkpoint that gives up `given_up`; returns its page and content.

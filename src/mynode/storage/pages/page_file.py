@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import contextmanager
 
 from mynode.base.disk import Disk, File
@@ -11,15 +11,18 @@ from mynode.storage.nodes import Location, Node, Ref
 from mynode.storage.pages.format import (
     EMPTY,
     FILE_NAME,
+    HEADER_BYTES,
     META_PAGES,
     PAGE_BYTES,
     Extent,
     Kind,
     Meta,
+    content_length,
     decode_free_list,
     decode_meta,
     decode_node,
     decode_run,
+    encode_long_run,
     encode_meta,
     encode_run,
     page_of,
@@ -117,10 +120,11 @@ class PageFile:
         page = page_of(ref)
         data = self._file.read(page * PAGE_BYTES, self._expected_pages * PAGE_BYTES)
         pages = run_pages(data, page)
-        if len(data) < pages * PAGE_BYTES:
-            data += self._file.read(page * PAGE_BYTES + len(data), pages * PAGE_BYTES - len(data))
+        separate = None
+        if len(data) < pages * PAGE_BYTES:  # Read like this, a long value is in memory only once.
+            separate = self._file.read(page * PAGE_BYTES + HEADER_BYTES, content_length(data))
         self._expected_pages = pages if pages <= _MOST_EXPECTED_PAGES else 1
-        kind, content = decode_run(data, page, ref)
+        kind, content = decode_run(data, page, ref, separate)
         return kind, content, pages
 
     def read_bytes(self, offset: int, length: int) -> bytes:
@@ -141,14 +145,35 @@ class PageFile:
             DiskError: the disk failed; the file cannot be written any more.
         """
         data, location = encode_run(page, kind, content, tombstones=tombstones)
+        self._write(page * PAGE_BYTES, data)
+        return location
+
+    def write_long_run(self, page: int, kind: Kind, content: bytes, step: int) -> Generator[bool, None, Location]:
+        """Like `write_run`, but yields True after each `step` bytes."""
+        pieces = encode_long_run(page, kind, content, step)
+        while True:
+            try:
+                offset, piece = next(pieces)
+            except StopIteration as stop:
+                location: Location = stop.value
+                return location
+            self._write(page * PAGE_BYTES + offset, piece)
+            yield True
+
+    def _write(self, offset: int, data: bytes) -> None:
         self.check_usable()
         try:
-            self._file.write(page * PAGE_BYTES, data)
+            self._file.write(offset, data)
         except DiskError as error:
             if not isinstance(error, DiskFullError):
                 self._failure = error
             raise
-        return location
+
+    def shorten(self, pages: int) -> None:
+        """Return everything after so many pages to the file system. Raises the same errors as `sync`."""
+        with self._poisoned_by_failure():
+            if self._file.size() > pages * PAGE_BYTES:
+                self._file.truncate(pages * PAGE_BYTES)
 
     def sync(self) -> None:
         """Make all writes durable. Raises `DiskError`; the file cannot be written any more then."""

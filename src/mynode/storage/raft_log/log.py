@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from mynode.base import limits
 from mynode.base.disk import Disk, File
@@ -238,6 +238,26 @@ class RaftLog:
             with self._poisoned_by_failure(also_full=True):
                 _delete_durably(self._disk, self._index.segments[0].name)
             self._index.drop_first_segment()
+
+    def shrink(self, first_kept: LogIndex, most_bytes: int) -> None:
+        """Like `truncate_front`, but only until the log has at most `most_bytes`.
+
+        If the newest segment alone is longer, it is closed, so that it can be deleted too.
+
+        Raises:
+            DiskError: the disk failed; the log cannot be used any more.
+        """
+        self._check_usable()
+        if self._index.segments[-1].size_bytes > max(most_bytes, limits.SEGMENT_RESERVE_BYTES):
+            with suppress(DiskFullError):  # Deleting older segments makes room for the next time.
+                self._begin_next_segment()
+            self._check_usable()
+        excess = self.size_bytes() - most_bytes
+        for segment in self._index.segments[:-1]:
+            if excess <= 0 or segment.end > first_kept:
+                return
+            excess -= segment.size_bytes
+            self.truncate_front(segment.end)
 
     def reset(self, index: LogIndex, term: Term) -> None:
         """Replace all entries by a snapshot that ends with entry `index` of `term`; the hard state stays.

@@ -14,13 +14,17 @@ def test_neighbours_become_one() -> None:
     assert space.pages == 8
 
 
-def test_the_tightest_fit_is_taken_and_the_end_grows_when_nothing_fits() -> None:
+def test_the_first_fit_is_taken_and_the_end_grows_when_nothing_fits() -> None:
     space = FreeSpace([(2, 5), (10, 2), (20, 3)], 30)
-    assert space.allocate(2) == 10
-    assert space.allocate(2) == 20
-    assert space.extents() == [(2, 5), (22, 1)]
+    assert space.allocate(2) == 2
+    assert space.allocate(2) == 4
+    assert space.allocate(3) == 20
+    assert space.extents() == [(6, 1), (10, 2)]
     assert space.allocate(6) == 30
-    assert (space.end, space.pages) == (36, 6)
+    assert (space.end, space.pages) == (36, 3)
+    space.release((30, 6))
+    space.trim()
+    assert (space.end, space.pages, space.allocate(1)) == (30, 3, 6)
 
 
 def test_whatever_is_taken_and_given_back_every_page_is_in_one_place() -> None:

@@ -287,6 +287,7 @@ class Maintain(Located):
     Attributes:
         analyzed: if it gathers statistics, the columns that are named after each table.
         is_automatic: the cluster has issued the ANALYZE.
+        is_full: it is VACUUM FULL.
     """
 
     command: str
@@ -294,6 +295,7 @@ class Maintain(Located):
     position: int
     analyzed: tuple[tuple[Identifier, ...], ...] | None = None
     is_automatic: bool = False
+    is_full: bool = False
 
 
 Statement: TypeAlias = (

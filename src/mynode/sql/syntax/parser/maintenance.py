@@ -68,7 +68,8 @@ def parse_maintenance(cursor: Cursor) -> ast.Maintain:
     if any(columns) and not analyzes:
         raise FeatureNotSupportedError("ANALYZE option must be specified when a column list is provided")
     analyzed = tuple(columns) if analyzes else None
-    return ast.Maintain(command, tuple(tables), token.position, analyzed, "automatic" in options)
+    is_full = command == "VACUUM" and "full" in options
+    return ast.Maintain(command, tuple(tables), token.position, analyzed, "automatic" in options, is_full)
 
 
 def _parse_options(cursor: Cursor) -> set[str]:

@@ -1,0 +1,100 @@
+"""Space comes back and history stays, on a cluster of real actors in virtual time."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+
+import pytest
+import trio
+
+from mynode.backup.extraction import Extraction
+from mynode.base.errors import SnapshotTooOldError
+from mynode.base.limits import MIB
+from mynode.base.sql_errors import ActiveTransactionError, UndefinedTableError
+from mynode.mvcc.history import oldest_version
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+
+LOAD = "INSERT INTO t SELECT g, repeat('x', 100000) FROM generate_series(1, 50) g"
+
+
+@asynccontextmanager
+async def opened(size=1):
+    async with trio.open_nursery() as nursery:
+        cluster = InProcessCluster(size, seed=1, nursery=nursery)
+        await cluster.start_all()
+        client = SqlClient(cluster.nodes[await cluster.leader() % size + 1])
+        await trio.sleep(1)
+        await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, body TEXT)")
+        yield cluster, client
+        nursery.cancel_scope.cancel()
+
+
+def disk_bytes(cluster):
+    return max(sum(disk.open(name).size() for name in disk.list()) for disk in cluster.disks.values())
+
+
+def version(cluster):
+    return max(node.newest_view.value.version for node in cluster.nodes.values())
+
+
+async def test_an_idle_cluster_returns_space_once_the_history_has_expired_and_then_stays_idle(autojump_clock):
+    async with opened() as (cluster, client):
+        await client.execute("ALTER SYSTEM SET history_retention = '60s'")
+        assert await client.execute("SHOW history_retention") == [("1min",)]
+        await client.execute(LOAD)
+        await client.execute("UPDATE t SET body = body || 'y' WHERE id > 25")
+        await client.execute("DELETE FROM t WHERE id < 10")
+        past = f"SELECT sum(length(body)) FROM t AS OF SYSTEM TIME {version(cluster) - 2}"
+        await client.execute("DROP TABLE t")
+        await trio.sleep(55)
+        await client.execute("VACUUM FULL")
+        assert await client.execute(past) == [(5_000_000,)]
+        await trio.sleep(5 + 60)
+        with pytest.raises(SnapshotTooOldError):
+            await client.execute(past)
+        assert disk_bytes(cluster) < MIB
+        before = version(cluster), cluster.disks[1].operations
+        await trio.sleep(150)
+        assert (version(cluster), cluster.disks[1].operations) == before
+
+
+async def test_vacuum_full_shrinks_all_nodes_but_spares_what_a_transaction_needs(autojump_clock):
+    async with opened(3) as (cluster, client):
+        await client.execute(LOAD)
+        [(size,)] = await client.execute("SELECT pg_relation_size('t')")
+        assert 5_000_000 < size < 5_300_000
+        reader = SqlClient(cluster.nodes[await cluster.leader()])
+        await reader.execute("CREATE TABLE other (id INTEGER PRIMARY KEY)")
+        await reader.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+        await reader.execute("INSERT INTO other SELECT max(id) FROM t WHERE id = 1")
+        with pytest.raises(UndefinedTableError):
+            await client.execute("VACUUM FULL missing")
+        await client.execute("DELETE FROM t WHERE id > 1")
+        await client.execute("VACUUM (FULL) t")
+        await reader.execute("COMMIT")
+        assert disk_bytes(cluster) > size
+        await client.execute("VACUUM FULL")
+        assert disk_bytes(cluster) < MIB
+        assert await client.execute("SELECT pg_relation_size('t') < 110000") == [(True,)]
+        for node in cluster.disks:
+            await cluster.crash(node)
+        await cluster.start_all()
+        other = SqlClient(cluster.nodes[await cluster.leader()])
+        assert await other.execute("SELECT id, length(body) FROM t JOIN other USING (id)") == [(1, 100_000)]
+        await other.execute("BEGIN")
+        with pytest.raises(ActiveTransactionError):
+            await other.execute("VACUUM FULL")
+
+
+async def test_a_backup_has_the_history_but_no_garbage(autojump_clock):
+    def backup_bytes():
+        blocks = Extraction(cluster.nodes[1].newest_view.value.tree).changed(b"", None)
+        return sum(map(len, filter(None, blocks)))
+
+    async with opened() as (cluster, client):
+        await client.execute(LOAD)
+        await client.execute("TRUNCATE t")
+        assert oldest_version(cluster.nodes[1].newest_view.value) == 0
+        assert backup_bytes() > 4_900_000
+        await client.execute("VACUUM FULL")
+        assert backup_bytes() < 10_000
