@@ -57,7 +57,7 @@ from mynode.session.api import (
 )
 from mynode.session.batch_messages import BatchAnswers
 from mynode.session.effects import Answer, OpenFreshView, OpenView
-from mynode.session.short import NeedsSessionError, SharedReads
+from mynode.session.short import NeedsSessionError, Shared
 from mynode.session.short_statements import ShortSteps
 from mynode.session.statistics import StatementCounts
 
@@ -142,6 +142,7 @@ class RpcFrontActor:
         *,
         services: Services,
         waits: ShortWaits[ShortStatement],
+        shared: Shared,
         make_session: MakeSession,
         is_ready: Callable[[], bool],
         has_batcher: Callable[[NodeId], bool],
@@ -165,7 +166,7 @@ class RpcFrontActor:
         self._slots: dict[Connection, dict[SessionId, _Slot]] = {}
         self._startable: list[_Slot] = []
         """Slots that may have become able to begin a statement."""
-        self._shared: SharedReads = {}
+        self._shared = shared
         self._diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
         """Replies that leave together."""
         self._now: Callable[[], float] = trio.current_time
@@ -255,7 +256,7 @@ class RpcFrontActor:
                         await self._work()
                         waits.flush()
                     self._send_diverted()
-                    self._shared.clear()
+                    self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
                     if not self._count and (self._draining or self._stopping):
                         self._idle.set()
@@ -464,7 +465,7 @@ class RpcFrontActor:
             if is_unwanted:
                 self._interrupt(slot, Reason.CANCEL)
             return
-        steps = session.session.run_short(request, counts, self._shared)
+        steps = session.session.run_short(request, counts)
         statement = slot.short = ShortStatement(slot, session, request, counts, steps)
         self._continue(statement, None)
         if slot.short is statement:

@@ -119,6 +119,7 @@ INDEX_RUN_BYTES: Final = 48 * MIB
 # --- batches and locks ----------------------------------------------------------------------------------------------
 SHORT_STATEMENT_CHARS: Final = 4 * KIB
 SHORT_PARAMETER_BYTES: Final = 64 * KIB
+SHORT_ROWS_BYTES: Final = 64 * KIB
 SHORT_RESULT_BYTES: Final = 8 * KIB
 SHORT_WRITES_BYTES: Final = 1 * MIB
 """A statement with a longer text, larger parameters, a larger result or more writes runs alone (`session.short`)."""

@@ -226,6 +226,7 @@ class Node:
                 self.node_id, front=front, batcher=self._batcher_inbox, access=access, links=self._links, random=random
             ),
             has_batcher=self._has_locks,
+            shared=self.registry.shared,
             make_session=self._make_session,
             is_ready=lambda: self.node_id in self.raft.membership.voters,
             members=self.raft.known_members,

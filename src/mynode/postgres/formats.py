@@ -23,16 +23,14 @@ from mynode.session.api import ColumnInfo, TypeNames
 from mynode.values.inet import Inet
 from mynode.values.reals import shortest
 from mynode.values.records import Record
-from mynode.values.text import format_text, formatter, parse_text
+from mynode.values.text import format_text, formatter, parse_text, text_parser
 from mynode.values.types import (
-    BIGINT,
     BOOLEAN,
     BYTEA,
     CHAR_BYTE,
     DATE,
     FLOAT,
     INET,
-    INTEGER,
     INTEGERS,
     INTERVAL,
     JSON,
@@ -43,7 +41,6 @@ from mynode.values.types import (
     REAL,
     RECORD,
     REGISTERED,
-    SMALLINT,
     TEXT,
     TEXT_ARRAY,
     TEXTS,
@@ -272,10 +269,9 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
         return _binary(type_.base).decode
     if type_.base in _AS_THEY_ARE:
         return _decode_text
-    base, digits = type_.base, _SURE_DIGITS.get(type_.base, 0)
-    return lambda data: int(data) if len(data) <= digits and data.isdigit() else parse_text(_decode_text(data), base)
+    parse = text_parser(type_.base)
+    return lambda data: parse(_decode_text(data))
 
 
-_SURE_DIGITS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 _AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""

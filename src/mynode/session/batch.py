@@ -49,7 +49,7 @@ from mynode.relation.databases import find_database
 from mynode.session.api import StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
-from mynode.session.short import NeedsSessionError, Shortcut
+from mynode.session.short import NeedsSessionError, Shared, Shortcut, ShortPlan
 from mynode.session.steps import encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
@@ -83,13 +83,12 @@ class Batches:
     def __init__(self, *, engine: SqlEngine, now: Callable[[], datetime], random: Random) -> None:
         self._engine = engine
         self._now = now
-        self._random = random
+        self._shortcut = Shortcut(engine, Shared(), now, random)
         self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
     def begin(self, view: ReadView) -> Batch:
         """An empty batch on this view."""
-        shortcut = Shortcut(self._engine, Transaction(view), self._now(), self._now, self._random)
-        return Batch(shortcut, self._engine, self._data)
+        return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data)
 
     def _data(self, context: bytes) -> SessionData:
         data = self._contexts.get(context)
@@ -105,11 +104,20 @@ class Batch:
     Invariant: a job that does not become a member leaves nothing behind, except in the read set.
     """
 
-    def __init__(self, shortcut: Shortcut, engine: SqlEngine, data_of: Callable[[bytes], SessionData]) -> None:
+    def __init__(
+        self,
+        transaction: Transaction,
+        now: datetime,
+        shortcut: Shortcut,
+        engine: SqlEngine,
+        data_of: Callable[[bytes], SessionData],
+    ) -> None:
         self._shortcut = shortcut
         self._engine = engine
         self._data_of = data_of
-        self._transaction = shortcut.transaction
+        self._transaction = transaction
+        self._now = now
+        self._known: set[ShortPlan] = set()
         self._members: dict[SessionId, Member] = {}
         self._result_bytes = 0
 
@@ -215,16 +223,37 @@ class Batch:
         """The encoded result of the statement, or its error if that is due to nothing but the data."""
         data, transaction = self._data_of(job.context), self._transaction
         parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
+        types, columns = job.parameter_types, job.known_columns
         request = StatementRequest(
-            *(job.session, job.sequence, job.sql, parameters, 0, False, job.floor),
-            parameter_types=job.parameter_types,
-            known_columns=job.known_columns,
+            job.session,
+            job.sequence,
+            job.sql,
+            parameters,
+            0,
+            False,
+            job.floor,
+            parameter_types=types,
+            known_columns=columns,
         )
-        transaction.database = find_database(transaction, data.database)
+        general = self._shortcut.generalized(request)
+        transaction.database = find_database(transaction, data.state.settings.database)
         try:
-            result = encode_result(self._shortcut.run(data, request, numbers, may_write=True))
+            result = encode_result(
+                self._shortcut.run(
+                    data,
+                    general,
+                    transaction,
+                    self._now,
+                    numbers,
+                    may_write=True,
+                    is_generalized=general is not request,
+                    known=self._known,
+                )
+            )
         except SqlError as error:
-            if isinstance(error, ProgramLimitExceededError) or error.sqlstate[:2] not in ("22", "23"):
+            # Only the exact text can say where an invalid literal is.
+            stored = ("22", "23") if general is request else ("23",)
+            if isinstance(error, ProgramLimitExceededError) or error.sqlstate[:2] not in stored:
                 raise
             transaction.writes.rollback_to(savepoint)
             result = encode_result(error)

@@ -200,47 +200,47 @@ class Cursors:
     Invariant: the cursors in `_outliving` need no view and no transaction. All others end with the open transaction.
     """
 
-    __slots__ = ("_by_name", "_depths", "_outliving")
+    __slots__ = ("_depths", "_outliving", "by_name")
 
     def __init__(self) -> None:
-        self._by_name: dict[str, Cursor] = {}
+        self.by_name: dict[str, Cursor] = {}
         self._outliving: set[str] = set()
         self._depths: dict[str, int] = {}
         """How many savepoints existed when each cursor was declared."""
 
     def __len__(self) -> int:
-        return len(self._by_name)
+        return len(self.by_name)
 
     def items(self) -> Iterable[tuple[str, Cursor]]:
         """The open cursors with their names."""
-        return self._by_name.items()
+        return self.by_name.items()
 
     def __contains__(self, name: str) -> bool:
-        return name in self._by_name
+        return name in self.by_name
 
     @property
     def held_bytes(self) -> int:
         """The memory that all cursors use now."""
-        return sum([cursor.held_bytes for cursor in self._by_name.values()]) if self._by_name else 0
+        return sum([cursor.held_bytes for cursor in self.by_name.values()]) if self.by_name else 0
 
     def check_free(self, name: str) -> None:
         """Check that no cursor has this name. Raises `DuplicateCursorError`."""
-        if name in self._by_name:
+        if name in self.by_name:
             raise DuplicateCursorError(f'cursor "{name}" already exists')
 
     def add(self, name: str, cursor: Cursor, *, savepoints: int) -> None:
         """Add a cursor of the open transaction."""
-        self._by_name[name] = cursor
+        self.by_name[name] = cursor
         self._depths[name] = savepoints
 
     def add_outliving(self, cursors: Mapping[str, Cursor]) -> None:
         """Add cursors that have read all their rows, and survive their transaction."""
-        self._by_name.update(cursors)
+        self.by_name.update(cursors)
         self._outliving.update(cursors)
 
     def find(self, name: str) -> Cursor:
         """The cursor with this name. Raises `InvalidCursorNameError`."""
-        found = self._by_name.get(name)
+        found = self.by_name.get(name)
         if found is None:
             raise InvalidCursorNameError(f'cursor "{name}" does not exist')
         return found
@@ -248,27 +248,27 @@ class Cursors:
     def close(self, name: str) -> None:
         """Close the cursor with this name. Raises `InvalidCursorNameError`."""
         self.find(name).close()
-        del self._by_name[name]
+        del self.by_name[name]
         self._outliving.discard(name)
         self._depths.pop(name, None)
 
     def close_all(self) -> None:
         """Close all cursors, even those WITH HOLD."""
-        for name in list(self._by_name):
+        for name in list(self.by_name):
             self.close(name)
 
     # --- their transaction -------------------------------------------------------------------------------------------
 
     def take_holding(self) -> dict[str, Cursor]:
         """Remove and return the cursors WITH HOLD of the open transaction, which must survive it."""
-        found = {name: cursor for name, cursor in self._by_name.items() if cursor.holds and name not in self._outliving}
+        found = {name: cursor for name, cursor in self.by_name.items() if cursor.holds and name not in self._outliving}
         for name in found:
-            del self._by_name[name], self._depths[name]
+            del self.by_name[name], self._depths[name]
         return found
 
     def end_transaction(self) -> None:
         """Close the cursors of the transaction that ends. Those that `add_outliving` added stay."""
-        for name in [name for name in self._by_name if name not in self._outliving]:
+        for name in [name for name in self.by_name if name not in self._outliving]:
             self.close(name)
 
     def rollback_to(self, savepoints: int) -> None:
@@ -278,7 +278,7 @@ class Cursors:
 
     def end_views(self, why: MyNodeError) -> None:
         """The transaction releases its view, so its cursors cannot read more rows. FETCH then raises `why`."""
-        for cursor in self._by_name.values():
+        for cursor in self.by_name.values():
             cursor.end(why)
 
 

@@ -38,7 +38,7 @@ from mynode.base.sql_errors import (
     UndefinedSettingError,
 )
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import FIRST_NAME, Catalog
+from mynode.relation.catalog import Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
@@ -59,6 +59,7 @@ from mynode.session.settings import (
     read_value,
     text_of,
 )
+from mynode.session.short import Shared
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import Statistics
 from mynode.session.system_settings import check_default, session_defaults
@@ -85,6 +86,7 @@ class SessionRegistry:
     Attributes:
         allowance: for the statements of sessions that have not set their own limits.
         left_temporary: called when a session no longer uses its temporary tables.
+        shared: see `session.short`.
         traced: called with the trace and the text of each traced statement that has ended.
     """
 
@@ -96,6 +98,7 @@ class SessionRegistry:
         self.left_temporary: Callable[[], None] = lambda: None
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.statistics = Statistics(measures or Measures())
+        self.shared = Shared()
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics)
 
@@ -349,7 +352,7 @@ class SessionData:
         """About how much memory the writes of the transaction, its savepoints and the cursors use."""
         block = self.block
         written = 0 if block is None or block.transaction is None else block.transaction.writes.held_bytes
-        return written + self.cursors.held_bytes
+        return written + self.cursors.held_bytes if self.cursors.by_name else written
 
     def let_go_of_view(self) -> None:
         """Release the transaction's view, because it is too old.
@@ -389,7 +392,7 @@ class SessionData:
     @property
     def database(self) -> str:
         """The database in which the session's statements run."""
-        return FIRST_NAME if self.state is EMPTY_STATE else self.state.settings.get(DATABASE)
+        return self.state.settings.database
 
     # --- the state ---------------------------------------------------------------------------------------------------
 
@@ -402,12 +405,6 @@ class SessionData:
     def is_tracing(self) -> bool:
         """See `Settings.is_tracing`."""
         return self.state is not EMPTY_STATE and self.state.settings.is_tracing
-
-    @property
-    def reported(self) -> Mapping[str, str] | None:
-        """See `StatementReply`."""
-        settings = self.state.settings
-        return settings.reported if settings.changed else None
 
     def use(self, settings: Settings) -> None:
         """Replace all settings."""
@@ -500,7 +497,7 @@ class SessionData:
         if not state.has_locks:
             self.advisory.unlock_all()
         elif not self.advisory.outlast_transactions:
-            self.advisory.must_tell = True
+            self.advisory.must_tell = self.advisory.is_used = True
         self.state = self._told_state = state
         self.needs_defaults = True
 
@@ -517,7 +514,6 @@ class SessionData:
 
         What SET changes in a transaction is reported after COMMIT.
         """
-        self.backend.settle()
         if self.state is self._told_state:
             return None
         state = self.state if self.block is None else replace(self.state, settings=self.block.settings)

@@ -33,6 +33,7 @@ from mynode.session.api import (
     Row,
     StatementReply,
     StatementRequest,
+    TransactionStatus,
     check_columns,
 )
 from mynode.session.as_of import view_again
@@ -57,6 +58,7 @@ from mynode.values.types import SqlType, python_types
 T = TypeVar("T")
 
 _LEVELS: Final = {level.value: level for level in Level}
+_IDLE: Final = TransactionStatus.IDLE
 _STRONGEST: Final = Level.SERIALIZABLE
 
 
@@ -126,7 +128,7 @@ class Runner:
             block.see(view)
         elif not block.holds_view:
             block.see((yield from view_again(coordinator.transaction)))
-        coordinator.may_move = not (block.has_snapshot and self.data.cursors)
+        coordinator.may_move = not (block.has_snapshot and self.data.cursors.by_name)
         if self.data.advisory.is_granted:
             view = yield from self.data.advisory.view_of_grant()
             if coordinator.level is Level.SERIALIZABLE and not coordinator.keeps_view and coordinator.move_to(view):
@@ -460,18 +462,20 @@ class Runner:
             data.settle_advisory_locks()
         if completion is not None and completion.notices:
             completion = replace(completion, notices=data.state.settings.wanted(completion.notices))
+        data.backend.settle()
+        settings = data.state.settings
         return StatementReply(
             self.session_id,
             request.sequence,
             version,
-            columns=columns,
-            rows=rows,
-            completion=completion,
-            error=error,
-            transaction=data.transaction_status,
-            state=data.news(),
-            timeout_ms=data.timeout_ms,
-            reported=data.reported,
+            columns,
+            rows,
+            completion,
+            error,
+            _IDLE if data.block is None else data.block.status,
+            data.news(),
+            settings.statement_timeout_ms,
+            reported=settings.reported if settings.changed else None,
         )
 
 

@@ -28,7 +28,6 @@ from mynode.session.data import SessionRegistry
 from mynode.session.effects import Limit, OpenView
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.runner import Runner, as_of
-from mynode.session.short import SharedReads
 from mynode.session.short_statements import BEGINS, ENDS, ShortStatements, ShortSteps
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
@@ -90,7 +89,7 @@ class Session:
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner)
         self._cursors = CursorControl(runner)
-        self._short = ShortStatements(runner, self._explicit, engine, random)
+        self._short = ShortStatements(runner, self._explicit, engine, registry.shared, random)
         self.data.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)
 
@@ -119,10 +118,10 @@ class Session:
         block = self.data.block
         if block is None or not block.can_time_out:
             return inf
-        own_ms = self.data.state.settings.milliseconds("idle_in_transaction_session_timeout")
+        own_ms = self.data.state.settings.idle_timeout_ms
         if own_ms:
             return own_ms / 1000
-        return default_s if block.transaction is not None and block.transaction.writes else inf
+        return default_s if block.transaction is not None and block.transaction.writes.values else inf
 
     def time_out_transaction(self) -> None:
         """End a transaction that was idle for too long. Call this between two statements."""
@@ -147,7 +146,7 @@ class Session:
     @property
     def is_holding(self) -> bool:
         """Whether there is a transaction or a cursor that `end_transaction` would end."""
-        return self.data.block is not None or len(self.data.cursors) > 0
+        return self.data.block is not None or bool(self.data.cursors.by_name)
 
     @property
     def holds_view(self) -> bool:
@@ -300,7 +299,7 @@ class Session:
         data, sql = self.data, request.sql
         if request.is_retry or request.more or request.portal or not request.timeout_ms or data.temporary:
             return None
-        if request.state is not None or request.declared is not None or data.is_tracing:
+        if request.state is not None or request.declared is not None or data.state.settings.is_tracing:
             return None
         if data.advisory.is_used:
             return None
@@ -315,10 +314,10 @@ class Session:
             return None
         return counts
 
-    def run_short(self, request: StatementRequest, counts: StatementCounts, shared: SharedReads) -> ShortSteps:
+    def run_short(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         """The steps of a statement that has passed `if_short`. If they return None, `execute` must run it."""
         self.began(request)
-        return self._short.run(request, counts, shared)
+        return self._short.run(request, counts)
 
     def is_unsure(self, request: StatementRequest) -> bool:
         """Whether the statement has come back from a batch that may still commit it."""

@@ -200,6 +200,16 @@ class Settings:
         return self.milliseconds("lock_timeout")
 
     @cached_property
+    def idle_timeout_ms(self) -> int:
+        """How long a transaction may be idle. 0 means that the node decides."""
+        return self.milliseconds("idle_in_transaction_session_timeout")
+
+    @cached_property
+    def database(self) -> str:
+        """The database in which the session's statements run."""
+        return self.get(DATABASE)
+
+    @cached_property
     def reported(self) -> Mapping[str, str]:
         """The values of the settings in `REPORTED` and `FOR_FORMATTING`, and of the user and role if they are set."""
         who = {name: self.changed[name] for name in (AUTHORIZATION, ROLE) if name in self.changed}

@@ -8,18 +8,21 @@ statement runs alone. So a batch never decides what a statement means.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from datetime import datetime
 from random import Random
-from typing import Final, NoReturn, TypeAlias, cast
+from typing import TYPE_CHECKING, Final, NoReturn, cast
+
+from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import SHORT_RESULT_BYTES, SHORT_WRITES_BYTES
+from mynode.base.ids import Version
+from mynode.base.limits import SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import changes_catalog
+from mynode.relation.catalog import CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
 from mynode.session.api import Row, StatementRequest, check_columns
-from mynode.session.data import SessionData
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
@@ -28,7 +31,10 @@ from mynode.sql.syntax import ast
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import python_types
 
-_PLANS_KEPT: Final = 16
+if TYPE_CHECKING:
+    from mynode.session.data import SessionData
+
+_PLANS_KEPT: Final = 256
 
 
 class NeedsSessionError(MyNodeError):
@@ -44,77 +50,139 @@ NO_SETTINGS: Final = cast("SessionSettings", _NoSettings())
 """The settings of a statement that runs outside its session."""
 
 
+@dataclass(slots=True, eq=False)
+class ShortPlan:
+    """A statement that has been found fit for a shortcut.
+
+    Attributes:
+        key: everything on which it depends, except the catalog and the sizes of the tables.
+        catalog: the version of the catalog for which it was prepared.
+        checked_at: a version of the data for which it is known to be valid, unless a transaction has written since.
+    """
+
+    key: object
+    prepared: PreparedStatement
+    catalog: CatalogVersion
+    checked_at: Version | None = None
+
+
+class Shared:
+    """What the short statements of many sessions share.
+
+    Attributes:
+        plans: by text. Finding a plan here takes a third of the time that `SqlEngine.prepare` takes.
+        reads: by database, the transaction and the time of the queries that share a fresh view. Its owner clears this
+            before it waits, which releases the view.
+    """
+
+    __slots__ = ("plans", "reads")
+
+    def __init__(self) -> None:
+        self.plans: dict[str, ShortPlan] = {}
+        self.reads: dict[str, tuple[Transaction, datetime]] = {}
+
+
 class Shortcut:
-    """Runs short statements in one transaction, whose view must not change meanwhile."""
+    """Runs short statements. The arguments are those of `Session`."""
 
-    __slots__ = ("_engine", "_plans", "_surroundings", "transaction")
+    __slots__ = ("_clock", "_engine", "_plans", "_random")
 
-    def __init__(
-        self, engine: SqlEngine, transaction: Transaction, now: datetime, clock: Callable[[], datetime], random: Random
-    ) -> None:
-        self.transaction = transaction
+    def __init__(self, engine: SqlEngine, shared: Shared, clock: Callable[[], datetime], random: Random) -> None:
         self._engine = engine
-        self._surroundings = now, random, clock
-        self._plans: dict[str, tuple[object, PreparedStatement]] = {}
-        """The plans that have run here, by text, each after everything on which it depends except the catalog."""
+        self._plans = shared.plans
+        self._clock = clock
+        self._random = random
 
-    def run(self, data: SessionData, request: StatementRequest, numbers: Numbers, *, may_write: bool) -> WriteResult:
+    def generalized(self, request: StatementRequest) -> StatementRequest:
+        """The request with parameters instead of its literals (`sql.syntax.similar`), if similar ones have run."""
+        if request.sql in self._plans or (general := self._engine.general_of(request.sql)) is None:
+            return request
+        if len(request.parameters) != general.first - 1:
+            return request
+        parameters, types = general.completed(request.parameters, request.parameter_types)
+        return replace(request, sql=general.text, parameters=parameters, parameter_types=types)
+
+    def run(
+        self,
+        data: SessionData,
+        request: StatementRequest,
+        transaction: Transaction,
+        now: datetime,
+        numbers: Numbers,
+        *,
+        may_write: bool,
+        is_generalized: bool,
+        known: set[ShortPlan] | None = None,
+    ) -> WriteResult:
         """The result of a query or, if `may_write`, of an INSERT, UPDATE or DELETE.
+
+        Args:
+            known: the plans that have run in this transaction, if its view and its catalog never change.
 
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its writes.
         """
-        return data.variables().run(without_pause, self._run, data, request, numbers, may_write)
-
-    def _run(self, data: SessionData, request: StatementRequest, numbers: Numbers, may_write: bool) -> WriteResult:
-        transaction = self.transaction
-        now, random, clock = self._surroundings
         context = ExecutionContext(
-            transaction, request.parameters, now, random, clock, numbers=numbers, settings=NO_SETTINGS
+            transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=NO_SETTINGS
         )
-        if data.block is not None:
-            context.deferral = data.block.deferral
-        types = python_types(request.parameters)
+        return data.variables().run(without_pause, self._run, data, request, context, may_write, is_generalized, known)
+
+    def _run(
+        self,
+        data: SessionData,
+        request: StatementRequest,
+        context: ExecutionContext,
+        may_write: bool,
+        is_generalized: bool,
+        known: set[ShortPlan] | None,
+    ) -> WriteResult:
+        transaction, block = context.transaction, data.block
+        writes, types = transaction.writes, python_types(request.parameters)
         key = (types, request.parameter_types, request.known_columns, data.meaning, transaction.database)
-        known = self._plans.get(request.sql)
-        size_bytes = transaction.writes.size_bytes
-        if known is not None and known[0] == key:
-            prepared = known[1]
-            run = prepared.run_again(context)
-        else:
-            prepared = self._prepare(request, may_write=may_write)
-            if data.block is not None:
-                data.block.note_run(prepared)
+        plan = self._plans.get(request.sql)
+        if plan is None or plan.key != key:
+            plan = self._prepare(request, transaction, key)
+        elif (writes.values or plan.checked_at != transaction.version) and not (known and plan in known):
+            is_same = plan.catalog == self._engine.catalog(transaction).version
+            if not (is_same and plan.prepared.sizes.still_hold(transaction.view.tree)):
+                plan = self._prepare(request, transaction, key)
+            elif not writes.values:
+                plan.checked_at = transaction.version
+        prepared, size_bytes = plan.prepared, writes.size_bytes
+        if not (may_write or prepared.is_read_only) or (is_generalized and prepared.needs_literals):
+            raise NeedsSessionError("the query writes or locks, or needs a plan for its literals")
+        if block is not None:
+            context.deferral = block.deferral
+            block.note_run(prepared)
+        if known is None or plan not in known:
             run = prepared.run(context)
-            if len(self._plans) == _PLANS_KEPT:
-                self._plans.clear()
-            self._plans[request.sql] = key, prepared
+            if known is not None:
+                known.add(plan)
+        else:
+            run = prepared.run_again(context)
         rows: list[Row] = []
+        rows_bytes = 0
         try:
-            while True:
-                rows += next(run)
-                if estimated_bytes(rows) > SHORT_RESULT_BYTES:
-                    run.close()
-                    break
+            while rows_bytes <= SHORT_ROWS_BYTES:
+                rows += (batch := next(run))
+                rows_bytes += estimated_bytes(batch)
         except StopIteration as stop:
-            is_small = transaction.writes.size_bytes - size_bytes <= SHORT_WRITES_BYTES
-            if is_small and not stop.value.notices and (data.block or not changes_catalog(transaction)):
+            is_small = writes.size_bytes - size_bytes <= SHORT_WRITES_BYTES
+            if is_small and not stop.value.notices and (block or not writes.values or not changes_catalog(transaction)):
                 return WriteResult(stop.value, prepared.columns, rows)
+        run.close()
         raise NeedsSessionError("the statement returns or writes too much")
 
-    def _prepare(self, request: StatementRequest, *, may_write: bool) -> PreparedStatement:
+    def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:
         parsed = self._engine.parse(request.sql)
         if not isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete) and not (
             isinstance(parsed.ast, ast.Query) and parsed.ast.as_of is None
         ):
             raise NeedsSessionError("the statement is neither a plain query nor a change of rows")
-        prepared = self._engine.prepare(parsed, self.transaction, request.parameters, request.parameter_types)
+        prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
         if prepared.uses_routines:
             raise NeedsSessionError("the statement runs functions or triggers")
-        if not (may_write or prepared.is_read_only):
-            raise NeedsSessionError("the query writes or locks")
         check_columns(request.known_columns or prepared.columns, prepared.columns)
-        return prepared
-
-
-SharedReads: TypeAlias = dict[str, Shortcut]
-"""The shortcuts of the queries that share a fresh view, by database."""
+        if len(self._plans) >= _PLANS_KEPT and request.sql not in self._plans:
+            del self._plans[next(iter(self._plans))]
+        plan = self._plans[request.sql] = ShortPlan(key, prepared, self._engine.catalog(transaction).version)
+        return plan

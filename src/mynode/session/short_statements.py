@@ -40,7 +40,7 @@ from mynode.session.batch_messages import (
 from mynode.session.effects import OpenFreshView, OpenView, RunInBatch
 from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ROLLED_BACK, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
-from mynode.session.short import NeedsSessionError, SharedReads, Shortcut
+from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.transaction_block import TransactionBlock
@@ -74,17 +74,20 @@ class ShortStatements:
     has left nothing behind but a read set, and `Runner.submission` tells whether a batch may still commit it.
     """
 
-    __slots__ = ("_data", "_engine", "_explicit", "_no_numbers", "_random", "_runner")
+    __slots__ = ("_data", "_engine", "_explicit", "_no_numbers", "_runner", "_shared", "_shortcut")
 
-    def __init__(self, runner: Runner, explicit: ExplicitTransactions, engine: SqlEngine, random: Random) -> None:
+    def __init__(
+        self, runner: Runner, explicit: ExplicitTransactions, engine: SqlEngine, shared: Shared, random: Random
+    ) -> None:
         self._runner = runner
         self._data = runner.data
         self._explicit = explicit
         self._engine = engine
-        self._random = random
+        self._shared = shared
+        self._shortcut = Shortcut(engine, shared, runner.now, random)
         self._no_numbers = Numbers(engine.numbers)
 
-    def run(self, request: StatementRequest, counts: StatementCounts, shared: SharedReads) -> ShortSteps:
+    def run(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         """The steps of a statement. They return its only reply, or None if it must run alone."""
         block = self._data.block
         try:
@@ -95,8 +98,7 @@ class ShortStatements:
                 if self._data.is_tracing:
                     return None
             if block is None and counts.kind == "select":
-                view = yield from open_view(_FRESH)
-                return self._read(request, counts, view, shared)
+                return self._read(request, counts, (yield _FRESH))
             if block is None and counts.kind == "other":
                 self._explicit.begin(request.sequence, BEGINS[request.sql])
                 return self._reply(request, BEGUN, request.floor)
@@ -119,21 +121,29 @@ class ShortStatements:
     def _reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
         return self._runner.last_reply(request, version, result.columns or None, result.rows, result.completion)
 
-    def _shortcut(self, transaction: Transaction, block: TransactionBlock | None) -> Shortcut:
-        now = self._runner.now
-        return Shortcut(self._engine, transaction, now() if block is None else block.now, now, self._random)
-
     # --- outside a transaction ----------------------------------------------------------------------------------------
 
-    def _read(
-        self, request: StatementRequest, counts: StatementCounts, view: ReadView, shared: SharedReads
-    ) -> StatementReply | None:
-        data = self._data
-        shortcut = shared.get(database := data.database)
-        if shortcut is None or shortcut.transaction.view is not view:
-            shortcut = shared[database] = self._shortcut(self._runner.transaction(view, record_reads=False), None)
+    def _read(self, request: StatementRequest, counts: StatementCounts, view: object) -> StatementReply | None:
+        if not isinstance(view, ReadView):
+            unreachable(f"a view was answered with {view}")
+        data, reads, shortcut = self._data, self._shared.reads, self._shortcut
+        shared = reads.get(database := data.state.settings.database)
+        if shared is None or shared[0].view is not view:
+            shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
+        (transaction, now), general = shared, shortcut.generalized(request)
         try:
-            return self._reply(request, shortcut.run(data, request, self._no_numbers, may_write=False), view.version)
+            result = shortcut.run(
+                data,
+                general,
+                transaction,
+                now,
+                self._no_numbers,
+                may_write=False,
+                is_generalized=general is not request,
+            )
+            return self._runner.last_reply(
+                request, view.version, result.columns or None, result.rows, result.completion
+            )
         except MyNodeError:
             counts.has_failed()
             return None
@@ -149,9 +159,9 @@ class ShortStatements:
             return None
         # A client's very first statement knows no version yet, and the newest view contains no attempt at it.
         floor = request.floor or (yield from open_view(_NEWEST)).version
+        types, columns = request.parameter_types, request.known_columns
         job = BatchedStatement(
-            *(request.session_id, request.sequence, floor, request.sql, parameters),
-            *(request.parameter_types, request.known_columns, context),
+            request.session_id, request.sequence, floor, request.sql, parameters, types, columns, context
         )
         submission = self._runner.submission_of(request, floor)
         answer = None
@@ -179,23 +189,25 @@ class ShortStatements:
     # --- in a transaction ---------------------------------------------------------------------------------------------
 
     def _in_block(self, request: StatementRequest, counts: StatementCounts, block: TransactionBlock) -> ShortSteps:
+        general = self._shortcut.generalized(request)
         try:
-            parsed = self._engine.parse(request.sql)
+            parsed = self._engine.parse(general.sql)
         except SqlError:
             return None
         if block.is_read_only and not parsed.is_read_only:
             return None
         coordinator = yield from self._runner.opened(block)
-        work = partial(self._run, request, counts, block, not parsed.is_read_only)
         if parsed.is_read_only:
-            result = work(coordinator.transaction)
+            result = self._run(general, general is not request, counts, block, False, coordinator.transaction)
         else:
+            work = partial(self._run, general, general is not request, counts, block, True)
             result = yield from self._explicit.locked(coordinator, parsed, work, block)
         return self._reply(request, result, coordinator.transaction.version)
 
     def _run(
         self,
         request: StatementRequest,
+        is_generalized: bool,
         counts: StatementCounts,
         block: TransactionBlock,
         may_write: bool,
@@ -204,7 +216,9 @@ class ShortStatements:
         data = self._data
         numbers = Numbers(self._engine.numbers, data.last_numbers.copy()) if may_write else self._no_numbers
         try:
-            result = self._shortcut(transaction, block).run(data, request, numbers, may_write=may_write)
+            result = self._shortcut.run(
+                data, request, transaction, block.now, numbers, may_write=may_write, is_generalized=is_generalized
+            )
         except MyNodeError as error:
             numbers.give_back()
             counts.has_failed()

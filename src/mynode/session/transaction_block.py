@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
+from typing import Final
 
 from mynode.base.errors import InvariantViolation, MyNodeError, SnapshotTooOldError
 from mynode.base.invariant import invariant
@@ -23,6 +24,9 @@ from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator
 
+_OPEN: Final = TransactionStatus.OPEN
+_FAILED: Final = TransactionStatus.FAILED
+
 
 class TransactionBlock:
     """The state of one explicit transaction.
@@ -35,6 +39,9 @@ class TransactionBlock:
         now: when it began. This is `now()` in all its statements.
         settings: the session's settings from before BEGIN, to which a rollback returns.
         coordinator: runs its statements. None before the first one, and after it timed out.
+        transaction: what the coordinator has read and written.
+        status: whether it has failed.
+        can_time_out: whether it has not timed out yet.
         has_snapshot: whether a statement has relied on its view. LOCK TABLE and SAVEPOINT do not.
         deferral: the deferred constraints that must be checked before COMMIT.
         holds_view: whether it has a view of the data. It can release the view between two statements.
@@ -44,7 +51,7 @@ class TransactionBlock:
     """
 
     __slots__ = (
-        *("_end", "_has_failed", "_savepoints", "has_snapshot", "holds_view"),
+        *("_end", "_savepoints", "can_time_out", "status", "transaction", "has_snapshot", "holds_view"),
         *("coordinator", "deferral", "is_read_only", "isolation", "now", "number", "settings"),
     )
 
@@ -59,7 +66,9 @@ class TransactionBlock:
         self.deferral = Deferral()
         self.holds_view = False
         self._savepoints: list[tuple[str, Settings, Deferral, tuple[int, int]]] = []
-        self._has_failed = False
+        self.transaction: Transaction | None = None
+        self.status = _OPEN
+        self.can_time_out = True
         self._end: MyNodeError | None = None
 
     @classmethod
@@ -72,21 +81,6 @@ class TransactionBlock:
             )
         )
         return block
-
-    @property
-    def transaction(self) -> Transaction | None:
-        """What it has read and written."""
-        return None if self.coordinator is None else self.coordinator.transaction
-
-    @property
-    def status(self) -> TransactionStatus:
-        """Whether the transaction has failed."""
-        return TransactionStatus.FAILED if self._has_failed else TransactionStatus.OPEN
-
-    @property
-    def can_time_out(self) -> bool:
-        """Whether the transaction has not timed out yet."""
-        return self._end is None
 
     def set_modes(self, isolation: str | None, is_read_only: bool | None) -> None:
         """Change the modes that are not None. Raises `ActiveTransactionError` if it is too late for that.
@@ -106,7 +100,7 @@ class TransactionBlock:
 
     def open(self, coordinator: Coordinator) -> Coordinator:
         """Use this coordinator, whose transaction has a view, for the first statement and all later ones."""
-        self.coordinator = coordinator
+        self.coordinator, self.transaction = coordinator, coordinator.transaction
         self.holds_view = True
         return coordinator
 
@@ -133,17 +127,16 @@ class TransactionBlock:
         As in PostgreSQL, the locks since the last savepoint are released at once, so that a deadlock ends. ROLLBACK TO
         a savepoint can make the transaction usable again.
         """
-        self._has_failed = True
+        self.status = _FAILED
         if self.coordinator is not None:
             self.coordinator.locks.release_to(self._savepoints[-1][3][1] if self._savepoints else 0)
 
     def time_out(self, why: MyNodeError) -> None:
         """End the transaction and free its memory. All statements before ROLLBACK fail with `why`."""
-        self._has_failed = True
-        self._end = why
+        self.status, self.can_time_out, self._end = _FAILED, False, why
         if self.coordinator is not None:
             self.coordinator.locks.release_all()
-        self.coordinator = None
+        self.coordinator = self.transaction = None
         self.holds_view = False
         self._savepoints.clear()
 
@@ -157,7 +150,7 @@ class TransactionBlock:
     def check_usable(self) -> None:
         """Check that statements can run. Raises `InFailedTransactionError`, or the error of `time_out`."""
         self.check_not_timed_out()
-        if self._has_failed:
+        if self.status is _FAILED:
             raise InFailedTransactionError(
                 "current transaction is aborted, commands ignored until end of transaction block",
                 hint="An earlier statement failed. Use ROLLBACK, or ROLLBACK TO a savepoint.",
@@ -201,7 +194,7 @@ class TransactionBlock:
         _, settings, deferral, marks = self._savepoints[number]
         self._open.rollback_to(number, marks)
         del self._savepoints[number + 1 :]
-        self._has_failed = False
+        self.status = _OPEN
         self.deferral = deferral.snapshot()
         return settings
 
@@ -227,7 +220,7 @@ class TransactionBlock:
         """Check the invariants above, for tests."""
         kept = 0 if self.transaction is None else self.transaction.writes.savepoints
         invariant(len(self._savepoints) == kept, "each savepoint has its name")
-        invariant(self._has_failed or self._end is None, "a block that timed out has failed")
+        invariant(self.status is _FAILED or self._end is None, "a block that timed out has failed")
 
 
 def view_too_old() -> SnapshotTooOldError:

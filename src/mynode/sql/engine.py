@@ -156,6 +156,12 @@ class SqlEngine:
             self._parsed.put(text, len(text), parsed)
         return parsed
 
+    def general_of(self, text: str) -> General | None:
+        """The general statement for a new text, if similar texts have had one. This keeps nothing about the text."""
+        shape = None if text in self._parsed else shape_of(text)
+        opening = None if shape is None else self._similar.get(shape.key)
+        return general_of(shape, opening) if shape is not None and isinstance(opening, Opening) else None
+
     def _parse_as_general(self, text: str, shape: Shape) -> ParsedStatement | None:
         """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
         opening = self._similar.get(shape.key)
@@ -229,9 +235,8 @@ class SqlEngine:
         """
         if len(parameters) != general.first - 1:
             return None
-        types = (*declared, *[None] * (len(parameters) - len(declared)), *general.types)
         try:
-            prepared = self.prepare(self.parse(general.text), source, (*parameters, *general.values), types)
+            prepared = self.prepare(self.parse(general.text), source, *general.completed(parameters, declared))
             return None if prepared.needs_literals else prepared.completed_by(general.values, parameters)
         except SqlError:
             return None

@@ -48,6 +48,8 @@ class AdvisoryLocks:
     A statement can run several times. So its calls count only for the current run, until `settle`.
 
     Attributes:
+        is_used: whether statements must run alone, and be followed by `settle`. It is true while `since`, `must_tell`
+            or `warnings` is set.
         since: a version from before the oldest request; None if the session has no advisory lock.
         is_lost: whether the locks do not count any more. Anybody may set it, and `settle` releases them.
         must_tell: whether the client still believes that it has locks. Its next statement fails.
@@ -64,13 +66,8 @@ class AdvisoryLocks:
         self._calls: Counter[_Lock] = Counter()
         self._has_told = self._is_first_request = False
         self.since: Version | None = None
-        self.is_lost = self.must_tell = self.is_granted = False
+        self.is_used = self.is_lost = self.must_tell = self.is_granted = False
         self.warnings: list[str] = []
-
-    @property
-    def is_used(self) -> bool:
-        """Whether statements must run alone, and be followed by `settle`."""
-        return self.since is not None or self.must_tell or bool(self.warnings)
 
     @property
     def outlast_transactions(self) -> bool:
@@ -96,7 +93,7 @@ class AdvisoryLocks:
         while not ((key, mode) in self._of_session or (not lasts and covers(locks.held.get(key, 0), mode))):
             is_first = not self._has_any()
             if is_first or self.since is None:
-                self.since = (yield from open_view(OpenView(0))).version
+                self.since, self.is_used = (yield from open_view(OpenView(0))).version, True
             mark, is_held, self._is_first_request = locks.mark(), False, is_first
             try:
                 if isinstance((yield from self._request(key, modes)), Busy):
@@ -130,6 +127,7 @@ class AdvisoryLocks:
         if not count:
             name = "ExclusiveLock" if mode == SESSION_EXCLUSIVE else "ShareLock"
             self.warnings.append(f"you don't own a lock of type {name}")
+            self.is_used = True
             return False
         self._calls[lock] -= 1
         if count == 1:
@@ -191,3 +189,4 @@ class AdvisoryLocks:
         self._of_transaction = {key for key in self._of_transaction if key in self._locks.held}
         if not (self._of_session or self._of_transaction):
             self.since = None
+        self.is_used = self.since is not None or self.must_tell

@@ -84,6 +84,8 @@ _SHORTEST_OUT_OF_RANGE: Final = 400
 _SPACES: Final = " \t\n\r\f\v"
 _MAX_INTEGER_DIGITS: Final = 4_000
 """Python refuses to convert longer digit strings. None of them fits 64 bits, unless it begins with zeros."""
+_SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
+"""A number with so many digits fits the type."""
 _SHORTEST_FIXED_EXPONENT: Final = -4
 _FLOAT_DIGITS: Final = 15
 _REAL_DIGITS: Final = 6
@@ -130,6 +132,19 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
     if value is None:
         raise _bad_text(text, target)
     return value
+
+
+def text_parser(target: SqlType) -> Callable[[str], Value]:
+    """`parse_text` for one type. This is faster for integers."""
+    most = _SURE_CHARS.get(target)
+    if most is None:
+        return lambda text: parse_text(text, target)
+
+    def parse(text: str) -> Value:
+        is_plain = len(text) <= most and text.isascii() and text.removeprefix("-").isdecimal()
+        return int(text) if is_plain else parse_text(text, target)
+
+    return parse
 
 
 def parse_texts(texts: Iterable[str | None], target: SqlType) -> list[Value]:

@@ -214,13 +214,14 @@ class OpenSession:
             self._ending, self._idle_deadline = None, inf
             if self.seat is not None:
                 self._give_back()
-        self.send_releases()
+        if self._data.locks.releases:
+            self.send_releases()
 
     # --- between statements -------------------------------------------------------------------------------------------
 
     def idle_until(self) -> float:
         """When `release_idle` has something to do."""
-        if (block := self._data.block) is None and not self._data.cursors:
+        if (block := self._data.block) is None and not self._data.cursors.by_name:
             return inf
         if self._ending is not None:
             return self.started
@@ -277,7 +278,7 @@ class OpenSession:
 
     def _give_back(self) -> None:
         """After a statement, the session holds only what its transaction has written."""
-        held_bytes = self.session.held_bytes
+        held_bytes = self._data.held_bytes
         if held_bytes > SMALL_BYTES or self.seat is not None:
             seat = self.take_seat()
             seat.rest(held_bytes)

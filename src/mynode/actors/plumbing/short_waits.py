@@ -61,8 +61,8 @@ class ShortWaits(Generic[T]):
         match effect:
             case OpenFreshView():
                 self._readers.append(statement)
-            case RunInBatch(job):
-                self._jobs.append((statement, job))
+            case RunInBatch():
+                self._jobs.append((statement, effect.job))
             case Lock():
                 granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, [statement])
                 self._access.ask_locks(effect, granted)

@@ -6,6 +6,7 @@ For example, in `WHERE id = $1 AND name = $2` the first parameter gets the type 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from operator import call
 from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
@@ -16,7 +17,7 @@ from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
 from mynode.values.datetimes import in_utc
-from mynode.values.text import check_text, parse_text, parse_texts
+from mynode.values.text import check_text, parse_texts, text_parser
 from mynode.values.types import (
     TEXT,
     TEXT_ARRAY,
@@ -133,7 +134,7 @@ def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
         only = steps[0] or _unchanged
         return lambda values: (only(values[0]),)
     every = [step or _unchanged for step in steps]
-    return lambda values: tuple([step(value) for step, value in zip(every, values, strict=True)])
+    return lambda values: tuple(map(call, every, values))
 
 
 def are_texts(value_types: Iterable[type]) -> bool:
@@ -152,7 +153,7 @@ def from_texts(types: Sequence[SqlType], rows: Sequence[Row]) -> list[Row]:
 def _step(wanted: SqlType, python_type: type) -> Callable[..., Value] | None:
     """A function from values of the Python type to the SQL type; None if they can be used as they are."""
     if python_type is str:
-        return check_text if wanted in (TEXT, VARCHAR, UNKNOWN) else lambda text: parse_text(text, wanted)
+        return check_text if wanted in (TEXT, VARCHAR, UNKNOWN) else text_parser(wanted)
     if wanted.element is not None and issubclass(python_type, tuple):
         read = _element_reader(wanted.element.base)
         return lambda array: change_elements(even(array), read)

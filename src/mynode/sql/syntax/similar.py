@@ -21,12 +21,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
+
+T = TypeVar("T")
 
 MAX_CHARS: Final = 20_000
 """Longer texts are not worth the search."""
@@ -81,6 +83,12 @@ class General(NamedTuple):
     values: tuple[int | str, ...]
     types: tuple[str | None, ...]
 
+    def completed(
+        self, parameters: tuple[T, ...], declared: tuple[str | None, ...]
+    ) -> tuple[tuple[T | int | str, ...], tuple[str | None, ...]]:
+        """The values and the declared types of all parameters, given those of the client's own."""
+        return (*parameters, *self.values), (*declared, *[None] * (len(parameters) - len(declared)), *self.types)
+
 
 class Opening(NamedTuple):
     """Which pieces of a shape become parameters, and the number of the first one."""
@@ -89,12 +97,13 @@ class Opening(NamedTuple):
     first: int
 
 
-@lru_cache(64)  # The engine asks before a statement, and the statistics after it.
+@lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
 def shape_of(text: str) -> Shape | None:
     """Split a text at its literals; None if it has none, or if that would take a parser."""
     if len(text) > MAX_CHARS:
         return None
-    if (unclear := _UNCLEAR.search(text)) is not None:
+    may_be_unclear = "--" in text or "/*" in text or "\\" in text or "$" in text or "\0" in text  # much faster
+    if may_be_unclear and (unclear := _UNCLEAR.search(text)) is not None:
         if _LAST_COMMENT.fullmatch(text, unclear.start()) is None:
             return None
         text = text[: unclear.start()]
