@@ -88,6 +88,7 @@ log = structlog.get_logger(__name__)
 
 PATIENCE_TICKS: Final = 2 * ELECTION_TICKS
 """Without a leader, a request fails with "no quorum" after one to two times this many ticks."""
+_HEARTBEATS: Final = frozenset((Heartbeat, HeartbeatResponse))
 
 
 class RaftActor:
@@ -189,7 +190,8 @@ class RaftActor:
                 while self._unsent:
                     await self._state_machine.send(self._unsent[0])
                     del self._unsent[0]
-                self._hand_to_checkpointer()
+                if self._snapshot_work or self._install is not None:
+                    self._hand_to_checkpointer()
                 if more_committed:
                     await trio.lowlevel.checkpoint()
                 if self._proposers or self._readers or self._disk_is_busy or not all(map(_is_routine, batch)):
@@ -243,17 +245,21 @@ class RaftActor:
                 case FromPeer():
                     self._streams[message.sender] = message.refuse
                     steps += map(events.Receive, repeat(message.sender), message.messages)
+                case ReadAsk():
+                    readers.append(message.reply)
                 case PersistDone():
                     self._durable = message.number
                     self._disk_is_busy = False
+                    self._tracer.synced(message.number)
                     steps.append(events.Persisted(message.number))
                 case ProposeAsk() if self._is_disk_full:
                     message.reply.answer(_disk_full())
                 case ProposeAsk():
                     self._proposers[message.id] = message.reply
                     proposals.append(Proposal(message.id, EntryKind.COMMAND, message.command))
-                case ReadAsk():
-                    readers.append(message.reply)
+                case AdmitProposals():
+                    self._admitting = message.term
+                    steps.append(events.Admit(message.term, message.offered))
                 case LoadDone(generation, first, entries):
                     steps.append(events.EntriesLoaded(generation, first, entries))
                 case DiskFull(is_full):
@@ -276,9 +282,6 @@ class RaftActor:
                     steps.append(events.PeerUnreachable(peer))
                     self._locks.post(message)
                     self._front.post(message)
-                case AdmitProposals(term, offered):
-                    self._admitting = term
-                    steps.append(events.Admit(term, offered))
                 case ProposalTurnedAway(turned_away):
                     steps[:0] = self._turned_away(turned_away)  # first, so that this step cannot send it
                 case AbandonProposal(id_):
@@ -295,7 +298,8 @@ class RaftActor:
             steps.append(events.DeliveryPaused(self._delivery_paused))
         if proposals:
             steps.append(events.Propose(tuple(proposals)))
-        steps += map(events.CancelProposal, abandoned)
+        if abandoned:
+            steps += map(events.CancelProposal, abandoned)
         if readers:
             self._readers[self._next_token] = readers
             steps.append(events.ReadIndex(self._next_token))
@@ -366,7 +370,6 @@ class RaftActor:
             self.addresses_changed()
         for objection in effects.objections:
             self._streams[objection.sender](objection.reason)
-        self._tracer.synced(self._durable)
         if effects.persist is not None:
             self._last_persist = effects.persist.number
             self._unpersisted.append(effects.persist)
@@ -379,13 +382,15 @@ class RaftActor:
         self._loads += effects.load
         if self._checkpoint is not None:
             self._cut_log(self._checkpoint)
-        self._hand_to_log_store()
+        if self._unpersisted or self._loads:
+            self._hand_to_log_store()
         if effects.send_after_persist:
             self._held.append((self._last_persist, effects.send_after_persist))
         while self._held and self._held[0][0] <= self._durable:
             self._send(self._held.popleft()[1])
-        self._hand_over(effects)
-        self._snapshot_work.extend(effects.load_snapshot)
+        if effects.committed or effects.read_ready:
+            self._hand_over(effects)
+        self._snapshot_work += effects.load_snapshot
         if effects.store_chunk is not None:
             self._snapshot_work.append(effects.store_chunk)
         if effects.install is not None:
@@ -548,8 +553,8 @@ class RaftActor:
 def _is_routine(message: RaftMessage) -> bool:
     """Whether an idle node gets such messages too."""
     if isinstance(message, FromPeer):
-        return all(isinstance(each, Heartbeat | HeartbeatResponse) for each in message.messages)
-    return isinstance(message, TickNow | RaftStatusAsk)
+        return _HEARTBEATS.issuperset(map(type, message.messages))
+    return isinstance(message, (TickNow, RaftStatusAsk))
 
 
 def _disk_full() -> DiskFullError:

@@ -80,9 +80,10 @@ def objection(
     match message:
         case AppendRequest() | Heartbeat() | SnapshotChunk() | TimeoutNow() | Removed():
             return None if message.term < state.term else _objection_to_leader(state, sender, message)
-        case AppendResponse(match_index=index) | HeartbeatResponse(last_index=index):
+        case AppendResponse() | HeartbeatResponse():
             if leadership is None or message.term != state.term:
                 return None
+            index = message.match_index if isinstance(message, AppendResponse) else message.last_index
             if index > state.log.last_index:
                 return f"it acknowledges entry {index}, but the log ends at {state.log.last_index}"
             if isinstance(message, HeartbeatResponse) and message.round > leadership.newest_round:
@@ -108,9 +109,9 @@ def _objection_to_leader(
     match message:
         case AppendRequest():
             return _objection_to_entries(state.log, state.commit, message)
-        case Heartbeat(commit=commit):
-            if commit > state.log.last_index:
-                return f"it commits entry {commit} of a log that ends at {state.log.last_index}"
+        case Heartbeat():
+            if message.commit > state.log.last_index:
+                return f"it commits entry {message.commit} of a log that ends at {state.log.last_index}"
         case SnapshotChunk(term, index, index_term):
             if not (index > 0 and 0 < index_term <= term):
                 return f"it has a snapshot up to entry {index} of term {index_term} in term {term}"

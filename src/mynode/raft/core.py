@@ -153,6 +153,8 @@ class RaftCore:
             match event:
                 case Receive():
                     self._receive(event.sender, event.message)
+                case ReadIndex():
+                    self._reads.add(event.token)
                 case Persisted():
                     self._persisted(event.number)
                 case Propose():
@@ -162,8 +164,6 @@ class RaftCore:
                         self._proposals.admit(offered, is_handing_over=self._leadership.is_handing_over)
                 case DeliveryPaused(paused):
                     self._delivery.paused = paused
-                case ReadIndex(token):
-                    self._reads.add(token)
                 case Tick():
                     ticks += 1
                 case CancelProposal(id_):
@@ -262,14 +262,14 @@ class RaftCore:
         if reason is not None:
             state.effects.objections.append(Objection(sender, reason))
             return
-        if sender == state.node_id or self._tell_removed(sender, message):
+        if sender == state.node_id or (isinstance(message, VoteRequest) and self._tell_removed(sender, message)):
             return
         if message.term < state.term and not isinstance(message, ForwardProposals):  # valid in any term
             self._receive_from_earlier_term(sender, message)
             return
         if message.term > state.term and self._is_term_to_enter(message):
             self._enter_term(message.term)
-        if self._leadership is not None and isinstance(message, ForwardProposals | ReadIndexRequest):
+        if self._leadership is not None and isinstance(message, (ForwardProposals, ReadIndexRequest)):
             self._leadership.has_clients(sender)
         match message:
             case AppendRequest():
@@ -372,10 +372,10 @@ class RaftCore:
         self._proposals.append_change(event.id, after)
         leadership.membership_changed()
 
-    def _tell_removed(self, sender: NodeId, message: Message) -> bool:
+    def _tell_removed(self, sender: NodeId, message: VoteRequest) -> bool:
         """A node that was removed while it was cut off asks for votes. Tell it that it was removed."""
         leadership = self._leadership
-        if leadership is None or not isinstance(message, VoteRequest) or message.transfer:
+        if leadership is None or message.transfer:
             return False
         if not leadership.has_removed(sender):
             return False

@@ -141,6 +141,8 @@ class Leadership:
     def has_lease(self) -> bool:
         """Whether the promises of a quorum prove, without a new round, that this node still leads."""
         state = self._state
+        if state.clock_ms is None:
+            return False
         voters = state.membership.voters
         promised = [progress.promised_round for progress in self.progress.values() if progress.peer in voters]
         if state.is_voter:
@@ -223,6 +225,8 @@ class Leadership:
             4. Once a majority also holds 3⁴, node 5 cannot win, so 2² and 3⁴ are safe together.
         """
         state = self._state
+        if state.commit == state.log.last_index:
+            return
         voters = state.membership.voters
         held = [progress.match_index for progress in self.progress.values() if progress.peer in voters]
         if state.is_voter:

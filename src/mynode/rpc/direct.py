@@ -163,7 +163,8 @@ class DirectBuffer:
             is_compressed, size = PREFIX.unpack_from(data, start)
             if is_compressed:
                 raise GRPCError(Status.UNIMPLEMENTED, "compressed messages are not supported")
-            check_size(size)
+            if size > MAX_REQUEST_FRAME_BYTES:
+                check_size(size)
             end = start + PREFIX.size + size
             if end > len(data):
                 self._wanted = end - start

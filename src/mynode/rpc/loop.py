@@ -97,12 +97,13 @@ class Running:
         self._loop = loop
 
     def __enter__(self) -> None:
-        self._outer = _get_running_loop(), _tell_trio_asyncio(self._loop)
+        self._outer = _get_running_loop(), _tell_trio_asyncio(self._loop) if "trio_asyncio" in sys.modules else None
         _set_running_loop(self._loop)
 
     def __exit__(self, *_: object) -> None:
         _set_running_loop(self._outer[0])
-        _tell_trio_asyncio(self._outer[1])
+        if "trio_asyncio" in sys.modules:
+            _tell_trio_asyncio(self._outer[1])
 
 
 def _tell_trio_asyncio(loop: object) -> object:

@@ -17,9 +17,9 @@ from mynode.base.versions import FORMAT
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import PeerFrame, StreamResponse
 from mynode.rpc.methods import PEER_STREAM
-from mynode.rpc.peer_codec import encode_peer_messages
+from mynode.rpc.peer_codec import encode_peer_batch, encode_peer_messages
 from mynode.rpc.protobuf import PEER_BATCH, Encoded, delimited
-from mynode.rpc.session_codec import MAX_REQUEST_BYTES, pack_batch, pack_batches
+from mynode.rpc.session_codec import MAX_REQUEST_BYTES, pack_batches
 
 
 class GrpcPeerTransport:
@@ -88,7 +88,7 @@ class _GrpcPeerStream:
 
     def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
         """See `PeerStream.send_nowait`."""
-        batch = pack_batch(encode_peer_messages(messages))
+        batch = encode_peer_batch(messages)
         if not self._call.send_nowait(delimited(PEER_BATCH, batch)):
             return False
         self._count(batch)

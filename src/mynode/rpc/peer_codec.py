@@ -16,8 +16,8 @@ Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding che
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Final, TypeAlias
+from collections.abc import Iterable, Sequence
+from typing import Final, TypeAlias, get_args
 
 import msgpack
 import msgspec
@@ -34,9 +34,10 @@ from mynode.actors.plumbing.ports import (
 )
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_TIME_MS
-from mynode.raft.messages import Message
+from mynode.raft.messages import ForwardProposals, Message
 from mynode.rpc import older_peers
 from mynode.rpc.raft_codec import decode_message, decode_messages, encode_message
+from mynode.rpc.session_codec import pack_batch
 from mynode.rpc.unpacking import unpack_items
 from mynode.session.batch_messages import BatchMessage
 from mynode.session.tracing import Point
@@ -46,6 +47,7 @@ _FIRST_TAG: Final = 64
 _TRANSACTIONS: Final[msgspec.msgpack.Decoder[LockMessage | BatchMessage]] = msgspec.msgpack.Decoder(
     LockMessage | BatchMessage
 )
+_SINGLE_ITEMS: Final = frozenset(get_args(Message)) - {ForwardProposals}
 _POINTS: Final = frozenset(Point)
 _INT_MAX: Final = 2**63 - 1
 
@@ -64,6 +66,13 @@ def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
         else:
             others.append(_encode(message))
     return for_raft + others
+
+
+def encode_peer_batch(messages: Sequence[PeerMessage]) -> bytes:
+    """Encode the messages as one batch, however large it gets."""
+    if _SINGLE_ITEMS.issuperset(map(type, messages)):
+        return msgspec.msgpack.encode(messages)
+    return pack_batch(encode_peer_messages(messages))
 
 
 def _encode(message: _OtherMessage) -> bytes:

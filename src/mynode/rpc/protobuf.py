@@ -74,6 +74,8 @@ def field_tag(field: int, wire_type: int) -> int:
 
 def delimited(field: int, value: bytes) -> bytes:
     """Encode a field whose value is bytes, a text or a message."""
+    if len(value) < 0x80:
+        return b"%c%c%b" % (field << 3 | DELIMITED, len(value), value)
     return b"%c%b%b" % (field << 3 | DELIMITED, varint(len(value)), value)
 
 
@@ -88,6 +90,8 @@ def only_value(field: int, data: bytes) -> bytes | None:
     """The value of a field, if the message has only that field, with bytes as its value; otherwise None."""
     if not data or data[0] != field << 3 | DELIMITED:
         return None
+    if 2 <= len(data) < 0x82 and data[1] == len(data) - 2:
+        return data[2:]
     length = shift = 0
     for start, byte in enumerate(data[1 : 1 + _LONGEST_LENGTH], 2):
         length |= (byte & 0x7F) << shift

@@ -55,7 +55,7 @@ class ShortPlan:
     """A statement that has been found fit for a shortcut.
 
     Attributes:
-        key: everything on which it depends, except the catalog and the sizes of the tables.
+        key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
         checked_at: a version of the data for which it is known to be valid, unless a transaction has written since.
     """
@@ -143,7 +143,7 @@ class Shortcut:
             plan = self._prepare(request, transaction, key)
         elif (writes.values or plan.checked_at != transaction.version) and not (known and plan in known):
             is_same = plan.catalog == self._engine.catalog(transaction).version
-            if not (is_same and plan.prepared.sizes.still_hold(transaction.view.tree)):
+            if not (is_same and plan.prepared.assumptions.still_hold(transaction)):
                 plan = self._prepare(request, transaction, key)
             elif not writes.values:
                 plan.checked_at = transaction.version

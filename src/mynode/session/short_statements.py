@@ -141,9 +141,7 @@ class ShortStatements:
                 may_write=False,
                 is_generalized=general is not request,
             )
-            return self._runner.last_reply(
-                request, view.version, result.columns or None, result.rows, result.completion
-            )
+            return self._reply(request, result, view.version)
         except MyNodeError:
             counts.has_failed()
             return None
@@ -262,10 +260,10 @@ def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:
     """Hand a job to the batcher. Until it answers, the job may be applied."""
     was_unsure, submission.is_unsure = submission.is_unsure, True
     answer = yield RunInBatch(job)
-    if isinstance(answer, Blocked | Returned):
-        submission.is_unsure = was_unsure or answer.is_unsure
-    elif isinstance(answer, Settled | Lost):
+    if isinstance(answer, (Settled, Lost)):
         submission.is_unsure = was_unsure and isinstance(answer, Lost)
+    elif isinstance(answer, (Blocked, Returned)):
+        submission.is_unsure = was_unsure or answer.is_unsure
     else:
         unreachable(f"a job was answered with {answer}")
     return answer

@@ -103,7 +103,7 @@ class HeldLocks:
         finally:
             if not isinstance(answer, ReadView):
                 self.release_to(mark)
-        return answer if isinstance(answer, ReadView | Busy) else unreachable(f"a lock was answered with {answer}")
+        return answer if isinstance(answer, (ReadView, Busy)) else unreachable(f"a lock was answered with {answer}")
 
     def release_to(self, mark: int) -> None:
         """Release what was acquired after the mark."""
