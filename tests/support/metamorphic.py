@@ -77,6 +77,8 @@ class Case:
             columns = self._random.sample(_INDEXED, self._random.randint(1, 3))
             written = ", ".join(column + self._random.choice(("", "", " DESC")) for column in columns)
             self._do(f"CREATE INDEX t_{number} ON t ({written})")
+        if self._random.random() < 0.5:
+            self._do("ANALYZE t")
 
     def run(self) -> None:
         """Raises `Mismatch`, or the error of what is no mistake of a query."""

@@ -55,7 +55,7 @@ def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
     orders = [node]
     if node.kind is plan.JoinKind.INNER:
         orders.append(replace(node, left=node.right, right=node.left))
-    lookups = [lookup for join in orders if (lookup := _lookup(join, node.condition)) is not None]
+    lookups = [lookup for join in orders if (lookup := lookup_join(join, node.condition)) is not None]
     hashed = _smaller_right(_hashed(node, node.condition))
     if not lookups:
         return hashed
@@ -88,7 +88,7 @@ def _smaller_right(node: plan.Join) -> plan.Join:
     return replace(node, left=node.right, right=node.left, keys=keys)
 
 
-def _lookup(node: plan.Join, condition: Expression) -> plan.LookupJoin | None:
+def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | None:
     """The join as look-ups in the right table, through one or more access paths; None if no path fits."""
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
@@ -127,7 +127,7 @@ def _by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
     if not isinstance(semi, plan.Join) or semi.condition is None:
         return None
     join = plan.Join(plan.JoinKind.INNER, plan.Distinct(semi.right), semi.left, semi.condition)
-    lookup = _lookup(replace(join, rows=estimated_rows(semi.right)), semi.condition)
+    lookup = lookup_join(replace(join, rows=estimated_rows(semi.right)), semi.condition)
     return lookup and plan.Project(lookup, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
 
 

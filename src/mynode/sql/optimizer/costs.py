@@ -34,6 +34,8 @@ PAIRED: Final = 0.1
 """Making and testing one pair of rows; also computing a row."""
 SORTED: Final = 0.5
 """Sorting one row among others."""
+UNEVEN: Final = 2
+"""The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
 _READ_BLINDLY: Final = 2.5
 """Reading one row of a whole table without statistics. It is high, because the shares that are guessed for such a table
@@ -59,7 +61,7 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.CatalogRows():
             return RUN + estimated_rows(node) * READ
         case plan.LookupJoin():
-            return cost_of(node.left) + estimated_rows(node.left) * cost_of(node.right)
+            return cost_of(node.left) + estimated_rows(node.left) * cost_of(node.right) + _cost_of_more_rows(node)
         case plan.Join():
             rows = estimated_rows(node.left), estimated_rows(node.right)
             return cost_of(node.left) + cost_of(node.right) + matching_cost(*rows, hashed=bool(node.keys))
@@ -76,6 +78,14 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.Aggregation() | plan.Distinct():
             return cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
+
+
+def _cost_of_more_rows(node: plan.LookupJoin) -> float:
+    """A join by several columns often finds more rows than the shares of these columns predict for one look-up."""
+    scan = node.right.input if isinstance(node.right, plan.Filter) else node.right
+    if not isinstance(scan, plan.Scan) or node.kind is not plan.JoinKind.INNER or node.rows is None:
+        return 0
+    return max(0, node.rows - estimated_rows(node.left) * estimated_rows(scan)) * row_cost(scan.path)
 
 
 def _cost_of_first_row(node: plan.QueryNode, total: float) -> float:

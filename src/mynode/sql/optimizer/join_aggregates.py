@@ -9,7 +9,8 @@ becomes
 
 The ELSE value is the aggregate over no rows. For `max` it is NULL, and no CASE is needed.
 
-A sub-query stays as it is if the outer query has only one row, or if an index finds the rows of `u`.
+A sub-query stays as it is if the outer query has only one row, or if an index finds the rows of `u`, unless
+statistics show that so many look-ups cost more than computing the groups.
 """
 
 from __future__ import annotations
@@ -18,10 +19,15 @@ from collections.abc import Sequence, Set
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.binding.row_values import COMPARISONS
+from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.optimizer.rewriting import new_column
+from mynode.sql.optimizer.reduce_groups import reduce_groups
+from mynode.sql.optimizer.rewriting import change_inputs, new_column, rewrite_query
+from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated, uses
+from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import (
     Call,
     Case,
@@ -34,9 +40,12 @@ from mynode.sql.plan.expressions import (
     columns_in,
     conjunction,
     is_nullable,
+    is_steady,
     substitute,
+    walk,
 )
-from mynode.sql.plan.parts import is_volatile_plan
+from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
+from mynode.values.types import NUMERIC
 
 
 def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
@@ -48,7 +57,40 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
         value, source = source.values[0], source.input
     if not isinstance(source, plan.Aggregation) or source.keys or estimated_rows(node.input) <= 1:
         return node
-    return _joined(node, value, source) or node
+    return _joined(node, value, source) or _instead_of_index(node, value, source) or node
+
+
+def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.QueryNode | None:
+    """The join for a sub-query that looks its rows up, if that costs less.
+
+    It computes groups that nobody asked for, so nothing in the sub-query may fail for some values.
+    """
+    scans = [each for each in nodes(source) if isinstance(each, plan.Scan)]
+    if not all(map(has_statistics, scans)) or estimated_rows(node.input) <= FEW_LOOKUPS:
+        return None
+    whole = replace(source, input=_without_lookups(source.input))
+    calls = (part for each in nodes(whole) for top in expressions(each) for part in walk(top) if isinstance(part, Call))
+    if any(isinstance(each, plan.Apply) for each in nodes(whole)) or not all(map(_cannot_fail, calls)):
+        return None
+    joined = _joined(node, value, whole)
+    if joined is None or not isinstance(joined.input, plan.Join):
+        return None
+    groups = rewrite_query(joined.input.right, use_index)
+    joined = replace(joined, input=replace(joined.input, right=groups))
+    return joined if final_cost(replace(joined, input=reduce_groups(joined.input))) < final_cost(node) else None
+
+
+def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
+    scan = node.input if isinstance(node, plan.Filter) else node
+    if isinstance(scan, plan.Scan):
+        return without_index(node) if outer_columns(scan) else node
+    return change_inputs(node, _without_lookups)
+
+
+def _cannot_fail(call: Call) -> bool:
+    function = call.function
+    is_exact = function.name in ("+", "-", "*") and call.type.base is NUMERIC
+    return function.routine is None and (function.name in COMPARISONS or is_exact or is_steady(call))
 
 
 def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.Project | None:

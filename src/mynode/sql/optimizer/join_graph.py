@@ -84,7 +84,7 @@ class JoinGraph:
         for number, on_input in enumerate(self._conditions_on):
             for each in on_input:
                 self._neighbors[number] |= each.inputs
-        self._lookups: dict[tuple[int, int], float | None] = {}
+        self._lookups: dict[tuple[int, int], list[tuple[float, float]]] = {}
         self._rows_of = {0: 1.0}
 
     def rows_with(self, rows: float, joined: int, number: int) -> float:
@@ -142,16 +142,16 @@ class JoinGraph:
         if key not in self._lookups:
             connecting = (each for each in self._conditions_on[number] if each.connects(number, left))
             given = {column for each in connecting for column in each.columns}
-            self._lookups[key] = min(_lookup_costs(self._inputs[number], given), default=None)
-        each_row = self._lookups[key]
-        return None if each_row is None else left_rows * each_row + rows * PAIRED
+            self._lookups[key] = list(_lookups(self._inputs[number], given))
+        costs = (left_rows * RUN + max(left_rows * found, rows) * each_row for found, each_row in self._lookups[key])
+        return min(costs, default=None)
 
 
-def _lookup_costs(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[float]:
-    """The cost of one look-up by the values of these columns, for each access path that can use them."""
+def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[float, float]]:
+    """For each access path that can use the values of these columns: the rows that it finds, and the cost of each."""
     scan = node.input if isinstance(node, plan.Filter) else node
     if isinstance(scan, plan.CatalogRows):
-        yield from (RUN + rows_with_value(column) * PAIRED for column in scan.columns if column in given)
+        yield from ((rows_with_value(column), PAIRED) for column in scan.columns if column in given)
     if not isinstance(scan, plan.Scan):
         return
     tests = comparisons((*scan.settled, *(conjuncts(node.condition) if isinstance(node, plan.Filter) else ())))
@@ -162,7 +162,7 @@ def _lookup_costs(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[floa
         if any(scan.table_columns[ordinal] in given for ordinal in used):
             found = scan.table_rows / prod(values_in_table(scan, ordinal) for ordinal in used)
             is_single = path.is_unique and len(used) == len(path.columns)
-            yield RUN + row_cost(path) * (1 if is_single else max(1, found))
+            yield 1 if is_single else max(1, found), row_cost(path)
 
 
 def equal_columns(condition: Expression) -> tuple[PlanColumn, PlanColumn] | None:

@@ -16,6 +16,7 @@ from mynode.sql.optimizer.fold_constants import fold_constants
 from mynode.sql.optimizer.inner_first import inner_first
 from mynode.sql.optimizer.join_aggregates import join_aggregates
 from mynode.sql.optimizer.join_arrays import join_arrays
+from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
@@ -27,6 +28,7 @@ from mynode.sql.optimizer.prune_columns import prune_columns
 from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
+from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.skip_index import skip_index
@@ -55,6 +57,8 @@ RULES: Final[tuple[Rule, ...]] = (
     unite_indexes,  # where no single index helps
     use_inverted_index,  # after use_index, whose choice it can replace
     join_aggregates,  # after use_index: sub-queries that can use an index stay
+    reduce_groups,  # after join_aggregates, whose groups it can reduce
+    join_in_order,
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
     choose_joins,

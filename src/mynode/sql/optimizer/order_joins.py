@@ -68,9 +68,7 @@ def _is_inner(node: plan.QueryNode) -> bool:
 def _ordered(node: plan.QueryNode) -> plan.QueryNode:
     if not _is_inner(node):
         return node
-    inputs: list[plan.QueryNode] = []
-    conditions: list[Expression] = []
-    _collect(node, inputs, conditions)
+    inputs, conditions = collect_inner_joins(node)
     if len(inputs) < 3:
         return node
     graph = JoinGraph(inputs, conditions)
@@ -84,15 +82,12 @@ def _ordered(node: plan.QueryNode) -> plan.QueryNode:
     return _built(tree, inputs, list(graph.conditions), graph, {})[0]
 
 
-def _collect(node: plan.QueryNode, inputs: list[plan.QueryNode], conditions: list[Expression]) -> None:
-    """Add the inputs of a tree of inner joins, from left to right, and all its conditions to the lists."""
+def collect_inner_joins(node: plan.QueryNode) -> tuple[list[plan.QueryNode], list[Expression]]:
+    """The inputs of a tree of inner joins, from left to right, and all its conditions."""
     if not isinstance(node, plan.Join) or node.kind is not plan.JoinKind.INNER:
-        inputs.append(node)
-        return
-    _collect(node.left, inputs, conditions)
-    _collect(node.right, inputs, conditions)
-    if node.condition is not None:
-        conditions.extend(conjuncts(node.condition))
+        return [node], []
+    (left, of_left), (right, of_right) = collect_inner_joins(node.left), collect_inner_joins(node.right)
+    return left + right, [*of_left, *of_right, *(() if node.condition is None else conjuncts(node.condition))]
 
 
 def _cheapest(graph: JoinGraph, sets: Iterable[int]) -> _Tree:

@@ -21,20 +21,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
-from typing import Final
 
 from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import RUN, cost_of, wanted_rows
+from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import Use, uses, without_index
 from mynode.sql.plan.expressions import Expression, conjuncts, is_nullable
 from mynode.values.compare import has_labels
-
-_UNEVEN: Final = 2
-"""The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
 
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -72,7 +68,7 @@ def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
         return ways[0] if ways else None
     if has_statistics(scan):
         rows = estimated_rows(node.input)
-        part = 1 if node.first is None else min(1, _UNEVEN * wanted_rows(*node.first) / max(rows, 1))
+        part = 1 if node.first is None else min(1, UNEVEN * wanted_rows(*node.first) / max(rows, 1))
         best = min(ways, key=cost_of)
         is_better = RUN + (cost_of(best) - RUN) * part <= cost_of(node)
     else:
