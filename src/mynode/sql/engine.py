@@ -55,7 +55,7 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.late import CALLED, partitions, routines
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.parameters import (
     Convert,
     ParameterTypes,
@@ -479,10 +479,7 @@ def _plan(
     try:
         bound = with_computed_paths(Planner(tables, parameters).statement(parsed.ast))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
-        node = optimize(bound, knowledge, without_rule)
-        is_partitioned = any(table.partitioning for table in tables.used.values())
-        if is_partitioned:
-            node = partitions.with_partition_scans(node, tables)
+        node = _optimized(bound, tables, knowledge, without_rule)
         new_builder = partial(
             Builder,
             tuple(tables.used.values()),
@@ -492,7 +489,7 @@ def _plan(
         builder = new_builder()
         execute = builder.statement(node)
         if knowledge.asked:
-            variant = partial(_variant, bound, knowledge, without_rule, new_builder, tables if is_partitioned else None)
+            variant = partial(_variant, bound, knowledge, without_rule, new_builder, tables)
             execute = by_values(execute, tuple(knowledge.asked), variant)
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
@@ -534,15 +531,24 @@ def _variant(
     knowledge: Knowledge,
     without_rule: Rule | None,
     new_builder: Callable[[], Builder],
-    partitioned: TableNames | None,
+    tables: TableNames,
     shares: Mapping[ValueTest, float],
 ) -> Execute:
     """The statement, optimized for parameter values that keep these shares of the rows."""
+    use_types(tables.catalog)
+    token = CALLED.set([])
     try:
-        node = optimize(bound, knowledge.assuming(shares), without_rule)
-        return new_builder().statement(partitions.with_partition_scans(node, partitioned) if partitioned else node)
+        return new_builder().statement(_optimized(bound, tables, knowledge.assuming(shares), without_rule))
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
+    finally:
+        CALLED.reset(token)
+
+
+def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, without_rule: Rule | None) -> plan.Plan:
+    node = optimize(bound, knowledge, without_rule)
+    is_partitioned = any(table.partitioning for table in tables.used.values())
+    return partitions.with_partition_scans(node, tables) if is_partitioned else node
 
 
 def _calls_sequence(view: View) -> bool:

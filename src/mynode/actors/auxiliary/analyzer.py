@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from random import Random
 from typing import Final
 
@@ -12,6 +13,7 @@ import trio
 from mynode.actors.auxiliary.own_statements import run_own_statement
 from mynode.actors.rpc_front import RpcFrontActor
 from mynode.base.errors import LoadError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.process.imports import late_import
 from mynode.mvcc.keyspace import CATALOG, INDEXES
@@ -35,11 +37,21 @@ _REST: Final = 10
 """After an analysis, the actor rests this many times as long as the analysis took, but at most `_AGAIN_AFTER_S`."""
 
 
+class _Watched(Frozen):
+    """A table, with its name in SQL. `parent` is the id of the table whose partition it is."""
+
+    database: str
+    name: str
+    parent: int | None
+    is_partitioned: bool
+
+
 class AnalyzerActor:
     """Looks for changed tables every few seconds. If no row and no table has changed, that costs one look at the tree.
 
     A table is analyzed by an ordinary ANALYZE, which pauses for other statements and reads without locks. It gives up
-    if the table is locked against writers, and a later round tries again. Temporary tables are left to their sessions.
+    if the table is locked against writers, and a later round tries again. A partitioned table follows its
+    partitions. Temporary tables are left to their sessions.
 
     Args:
         is_responsible: whether this node leads, and all members can use statistics.
@@ -60,7 +72,7 @@ class AnalyzerActor:
         self._is_responsible = is_responsible
         self._random = random
         self._seen: Version = 0
-        self._tables: dict[int, tuple[str, str]] = {}  # by id: the name of the database, and of the table in SQL
+        self._tables: dict[int, _Watched] = {}
         self._waiting: set[int] = set()
         self._analyzed_at: dict[int, float] = {}
 
@@ -75,7 +87,7 @@ class AnalyzerActor:
                     try:
                         await self._analyze_if_due(table_id)
                     except LoadError as error:
-                        log.warning("table not analyzed yet", table=self._tables[table_id][1], error=error.message)
+                        log.warning("table not analyzed yet", table=self._tables[table_id].name, error=error.message)
 
     async def _note_changes(self) -> None:
         """Add the tables that have changed since the last round, or are new, to the waiting ones."""
@@ -85,7 +97,9 @@ class AnalyzerActor:
             return
         if view.newest_exceeds(CATALOG, CATALOG_END, seen):
             before, self._tables = self._tables, self._tables_in(view)
-            self._waiting = (self._waiting & self._tables.keys()) | (self._tables.keys() - before.keys())
+            self._waiting = (self._waiting & self._tables.keys()) | {
+                each for each, table in self._tables.items() if each not in before and not table.is_partitioned
+            }
             self._analyzed_at = {each: at for each, at in self._analyzed_at.items() if each in self._tables}
         for number, table_id in enumerate(self._tables):
             low = row_prefix(table_id)
@@ -94,31 +108,36 @@ class AnalyzerActor:
             if number % 100 == 99:
                 await trio.lowlevel.checkpoint()
 
-    def _tables_in(self, view: ReadView) -> dict[int, tuple[str, str]]:
+    def _tables_in(self, view: ReadView) -> dict[int, _Watched]:
         found = {}
         for database, number in databases(view).items():
             transaction = Transaction(view, record_reads=False)
             transaction.database = number
-            for table in self._catalog_of(transaction).tables.values():
+            tables = self._catalog_of(transaction).tables
+            for table in tables.values():
                 if not is_temporary(table.schema):
-                    found[table.id] = database, f"{always_quoted(table.schema)}.{always_quoted(table.name)}"
+                    name = f"{always_quoted(table.schema)}.{always_quoted(table.name)}"
+                    parent = None if table.partition is None else tables[table.partition.parent].id
+                    found[table.id] = _Watched(database, name, parent, table.partitioning is not None)
         return found
 
     async def _analyze_if_due(self, table_id: int) -> None:
         """The table stops waiting, unless it is due and could not be analyzed yet."""
-        rest_s = self._rest_before(table_id)
+        table = self._tables[table_id]
+        rest_s = _AGAIN_AFTER_S if table.is_partitioned else self._rest_before(table_id)
         if rest_s is not None:
             started = trio.current_time()
-            if started < self._analyzed_at.get(table_id, -rest_s) + rest_s or not self._is_responsible():
+            if started < self._analyzed_at.get(table_id, -inf) + rest_s or not self._is_responsible():
                 return
-            database, name = self._tables[table_id]
             self._analyzed_at[table_id] = started
-            sql = f"ANALYZE (AUTOMATIC) {name}"
-            error = await run_own_statement(self._front, self._random, database, sql, {"lock_timeout": "100ms"})
+            sql = f"ANALYZE (AUTOMATIC) {table.name}"
+            error = await run_own_statement(self._front, self._random, table.database, sql, {"lock_timeout": "100ms"})
             await trio.sleep(min(_REST * (trio.current_time() - started), _AGAIN_AFTER_S))
             if error is not None:
-                log.debug("table not analyzed yet", table=name, error=error.message)
+                log.debug("table not analyzed yet", table=table.name, error=error.message)
                 return
+            if table.parent is not None:
+                self._waiting.add(table.parent)
         self._waiting.discard(table_id)
 
     def _rest_before(self, table_id: int) -> float | None:

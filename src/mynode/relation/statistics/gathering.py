@@ -13,10 +13,9 @@ from typing import Final
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, row_prefix
-from mynode.relation.records import record_decoder
 from mynode.relation.schema import Table
 from mynode.relation.statistics.records import Distribution, Summary, column_key, encode, statistics_of, summary_key
-from mynode.relation.statistics.sampling import sample_of
+from mynode.relation.statistics.sampling import Sample
 from mynode.values.compare import has_labels
 from mynode.values.key_codec import encode_value
 from mynode.values.sizes import value_bytes
@@ -29,11 +28,16 @@ _LONGEST_BYTES: Final = 256
 
 
 def analyze(
-    transaction: Transaction, table: Table, ordinals: Collection[int], now: datetime, *, is_automatic: bool
+    transaction: Transaction,
+    table: Table,
+    sample: Sample,
+    ordinals: Collection[int],
+    now: datetime,
+    *,
+    is_automatic: bool,
 ) -> None:
     """Write new statistics for these columns. The table's other columns keep theirs."""
-    sample, decode = sample_of(transaction, table), record_decoder(table)
-    blocks = [[decode(record) for record in with_pauses(block)] for block in sample.blocks]
+    blocks = sample.blocks
     before = statistics_of(transaction, table.id)
     old = {} if before is None else before.records
     new = {column.slot: old[column.slot] for column in table.columns if column.slot in old and blocks}

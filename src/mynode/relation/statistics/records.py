@@ -26,7 +26,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, index_prefix
 from mynode.relation.records import decode_record
-from mynode.relation.schema import Column
+from mynode.relation.schema import Column, Table
 from mynode.values.key_codec import encode_value
 from mynode.values.packing import pack
 from mynode.values.types import Value
@@ -143,6 +143,14 @@ class TableStatistics:
     def describes(self, records: float) -> bool:
         """Whether the row count still holds for a table with this `Tree.estimated_count`."""
         return is_about(records, self.summary.records)
+
+    def moved(self, table: Table, other: Table) -> TableStatistics:
+        """These statistics of `table`, for another table whose columns have the same names."""
+        slots = {column.name: column.slot for column in other.columns}
+        found = [(column, known) for column in table.columns if (known := self.column(column)) is not None]
+        moved = TableStatistics(self.summary, {slots[column.name]: self.records[column.slot] for column, _ in found})
+        moved._columns = {slots[column.name]: known for column, known in found}
+        return moved
 
     def column(self, column: Column) -> ColumnStatistics | None:
         """The statistics of a column; None if it was added, or has changed its type, since they were gathered."""

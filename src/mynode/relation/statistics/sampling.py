@@ -6,18 +6,21 @@ counter of changed rows would have to be written by all transactions, or be lost
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import islice
 from random import Random
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import SAMPLE_BYTES, SAMPLE_LEAVES, SAMPLE_VALUES
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, row_prefix
+from mynode.relation.records import record_decoder
 from mynode.relation.schema import Table
 from mynode.relation.statistics.records import summary_key, unrecorded
 from mynode.storage.tree import FAN_OUT, Tree
+from mynode.values.types import Row
 
 _MOST_READ_BYTES: Final = 16 * SAMPLE_BYTES
 """No further leaf is read after this many bytes, which only a table of long values reaches."""
@@ -25,35 +28,65 @@ _PROBED_LEAVES: Final = 24
 
 
 class Sample(Frozen):
-    """Some records of a table.
+    """Some rows of a table.
 
     Attributes:
-        blocks: lists of records that are neighbors in the table, and so often have similar values.
+        blocks: lists of rows that are neighbors in the table, and so often have similar values.
         table_rows: the estimated number of rows in the whole table.
     """
 
-    blocks: list[list[bytes]]
+    blocks: list[list[Row]]
     table_rows: int
 
 
-def sample_of(transaction: Transaction, table: Table) -> Sample:
-    """A sample of the rows that the transaction sees. It has all rows of a small table. Enters no read set."""
-    low, random, source = row_prefix(table.id), Random(table.id), unrecorded(transaction)
-    ranges, leaves = transaction.view.tree.sample_leaves(low, low + ABOVE, SAMPLE_LEAVES, random)
-    random.shuffle(ranges)
+def sample_of(transaction: Transaction, table: Table, parts: Sequence[Table]) -> Sample:
+    """A sample of the rows that the transaction sees. It has all rows of a small table. Enters no read set.
+
+    Args:
+        parts: the tables that store the rows: the table itself, or its partitions.
+    """
+    random = Random(table.id)
+    leaves, all_leaves = _leaves(transaction.view.tree, parts, random)
     kept = _Blocks(most_rows=min(SAMPLE_LEAVES * FAN_OUT, SAMPLE_VALUES // max(1, len(table.columns))))
-    rows = read_bytes = read_leaves = 0
-    for start, end in ranges:
+    source, rows, read_bytes, read_leaves = unrecorded(transaction), 0, 0, 0
+    for part, start, end in leaves:
         records = (record for _, record in source.scan(start, end))
         while block := list(islice(records, FAN_OUT)):  # several, if the transaction has added rows there
             pause_if_due()
             rows += len(block)
             read_bytes += sum(map(len, block))
-            kept.offer(block)
+            kept.offer(part, block)
         read_leaves += 1
         if read_bytes > _MOST_READ_BYTES:
             break
-    return Sample(kept.blocks, round(rows * leaves / max(1, read_leaves)))
+    blocks = [_decoded(block, part, table) for part, block in kept.blocks]
+    return Sample(blocks, round(rows * all_leaves / max(1, read_leaves)))
+
+
+def _leaves(tree: Tree, parts: Sequence[Table], random: Random) -> tuple[list[tuple[Table, bytes, bytes]], float]:
+    """The key ranges of some leaves in a random order, and the number of all leaves. Each has the same chance."""
+    found = []
+    for part in parts:
+        low = row_prefix(part.id)
+        ranges, count = tree.sample_leaves(low, low + ABOVE, SAMPLE_LEAVES, random)
+        found.append((part, ranges, count))
+    all_leaves = sum(count for _, _, count in found)
+    leaves = [
+        (part, *each)
+        for part, ranges, count in with_pauses(found)
+        for each in random.sample(ranges, min(len(ranges), int(SAMPLE_LEAVES * count / all_leaves + random.random())))
+    ]
+    random.shuffle(leaves)
+    return leaves, all_leaves
+
+
+def _decoded(records: Sequence[bytes], part: Table, table: Table) -> list[Row]:
+    """The records of a part as rows of the table. A partition can have its columns in another order."""
+    rows = list(map(record_decoder(part), with_pauses(records)))
+    if part is table:
+        return rows
+    ordinals = {column.name: ordinal for ordinal, column in enumerate(part.columns)}
+    return [tuple([row[ordinals[column.name]] for column in table.columns]) for row in rows]
 
 
 class _Blocks:
@@ -62,22 +95,22 @@ class _Blocks:
     __slots__ = ("_bytes", "_most_rows", "_offered", "_rows", "_stride", "blocks")
 
     def __init__(self, most_rows: int) -> None:
-        self.blocks: list[list[bytes]] = []
+        self.blocks: list[tuple[Table, list[bytes]]] = []
         self._most_rows = most_rows
         self._stride = 1
         self._offered = self._rows = self._bytes = 0
 
-    def offer(self, block: list[bytes]) -> None:
+    def offer(self, part: Table, block: list[bytes]) -> None:
         if self._offered % self._stride == 0:
-            self.blocks.append(block)
+            self.blocks.append((part, block))
             self._rows += len(block)
             self._bytes += sum(map(len, block))
         self._offered += 1
         if len(self.blocks) > 1 and (self._rows > self._most_rows or self._bytes > SAMPLE_BYTES):
             self.blocks = self.blocks[::2]
             self._stride *= 2
-            self._rows = sum(map(len, self.blocks))
-            self._bytes = sum(sum(map(len, each)) for each in self.blocks)
+            self._rows = sum(len(each) for _, each in self.blocks)
+            self._bytes = sum(sum(map(len, each)) for _, each in self.blocks)
 
 
 class Changes(Frozen):

@@ -315,7 +315,7 @@ class CatalogFacts:
             return None
         prefix, view = row_prefix(relation.of.id), self._transaction.view
         sampled = sum(1 for _ in islice(view.scan(prefix, prefix + ABOVE), _SAMPLED))
-        if sampled < _SAMPLED:
+        if sampled < _SAMPLED and relation.of.partitioning is None:
             return sampled
         records = view.tree.estimated_count(prefix, prefix + ABOVE)
         statistics = statistics_of(self._transaction, relation.of.id)

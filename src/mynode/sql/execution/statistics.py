@@ -10,8 +10,9 @@ from mynode.relation.roles import OWNERSHIP, SELECT
 from mynode.relation.schema import Column, Table
 from mynode.relation.statistics.gathering import analyze
 from mynode.relation.statistics.records import Distribution, Summary, statistics_of
-from mynode.relation.statistics.sampling import changes_of
+from mynode.relation.statistics.sampling import changes_of, sample_of
 from mynode.sql import plan
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.privileges import current_role, has_privilege
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion, Notice
@@ -37,10 +38,24 @@ def analyze_tables(node: plan.Analyze, context: ExecutionContext) -> Completion:
     role, notices = current_role(catalog), []
     for table, ordinals in node.tables:
         if any(has_privilege(catalog, role, owned, OWNERSHIP) for owned in (table, catalog.here)):
-            analyze(context.transaction, table, ordinals, context.present(), is_automatic=node.is_automatic)
+            _analyze_tree(table, ordinals, context, is_automatic=node.is_automatic)
         else:
             notices.append(_warning(f'skipping "{table.name}" --- only table or database owner can analyze it'))
     return Completion(node.tag, -1, notices=tuple(notices))
+
+
+def _analyze_tree(table: Table, ordinals: Sequence[int], context: ExecutionContext, *, is_automatic: bool) -> None:
+    """A partitioned table gets statistics of all its rows. If a user asks for them, so does each table below it."""
+    work = [(table, [table])]
+    if table.partitioning is not None:
+        root = partitions.node_of(table, context.unrecorded_catalog())
+        nodes = [root] if is_automatic else root.descendants()
+        work = [(node.table, [leaf.table for leaf in node.leaves()]) for node in nodes]
+    names = {table.columns[ordinal].name for ordinal in ordinals}
+    for each, parts in work:
+        chosen = [ordinal for ordinal, column in enumerate(each.columns) if column.name in names]
+        sample = sample_of(context.transaction, each, parts)
+        analyze(context.transaction, each, sample, chosen, context.present(), is_automatic=is_automatic)
 
 
 def _warning(message: str) -> Notice:
@@ -57,7 +72,7 @@ def value_rows(context: ExecutionContext) -> Iterator[Row]:
             for column in with_pauses(table.columns):
                 if (found := statistics.column(column)) is not None:
                     described = _described(column, found.values, statistics.summary.rows)
-                    yield table.schema, table.name, column.name, False, *described
+                    yield table.schema, table.name, column.name, table.partitioning is not None, *described
 
 
 def _described(column: Column, values: Distribution, rows: int) -> Row:

@@ -45,10 +45,8 @@ def knowledge_of(tables: Iterable[Table], source: Source, *, counts_rows: bool) 
     """What is known about these tables. Without `counts_rows`, one without statistics has `plan.UNKNOWN_ROWS`."""
     rows, statistics = {}, {}
     for table in tables:
-        if table.partitioning is not None:
-            continue
-        records = _records(_view_of(source), table.id)
-        rows[table.id] = records if counts_rows else plan.UNKNOWN_ROWS
+        records, has_rows = _records(_view_of(source), table.id), table.partitioning is None
+        rows[table.id] = records if counts_rows and has_rows else plan.UNKNOWN_ROWS
         if (found := statistics_of(source, table.id)) is not None:
             statistics[table.id] = found
             if found.describes(records):

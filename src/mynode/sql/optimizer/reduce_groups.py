@@ -80,7 +80,7 @@ def _reduced(
     filters = (each for each in nodes(other_side) if isinstance(each, plan.Filter) and each.input is scan)
     source: plan.QueryNode = next(filters, scan)
     is_few = estimated_rows(source) <= _FEW * different_values(key, groups.input)
-    if not is_few or outer_columns(source) or is_volatile_plan(source):
+    if not is_few or scan.key is not None or outer_columns(source) or is_volatile_plan(source):
         return groups
     rows = _copied(source, scan)
     condition = replace(equality, arguments=(key, ColumnValue(rows.columns[ordinal])))
@@ -99,12 +99,7 @@ def _copied(source: plan.QueryNode, scan: plan.Scan) -> plan.QueryNode:
         return tuple(substitute(expression, change) for expression in expressions)
 
     computed = (replace(path, keys=renamed(*path.keys), conditions=renamed(*path.conditions)) for path in scan.computed)
-    table = plan.Scan(
-        scan.table,
-        tuple(columns.values()),
-        table_rows=scan.table_rows,
-        knowledge=scan.knowledge,
-        computed=tuple(computed),
-    )
+    table = replace(scan, table_columns=tuple(columns.values()), computed=tuple(computed))
+    table = replace(table, path=None, access=plan.FullScan(), settled=(), search=None, is_ordered=False, reverse=False)
     whole = without_index(source)
     return use_index(plan.Filter(table, *renamed(whole.condition))) if isinstance(whole, plan.Filter) else table

@@ -13,7 +13,7 @@ Index entries with equal values are in the order of the primary key, so an index
 
 If the path by which the table is read has the wrong order, another path may have the right one. That pays if only the
 first rows are wanted, and the conditions let enough rows pass. With statistics, costs decide. Without them, the rule
-takes another path only if it does not read more rows.
+takes another path only if it does not read many more rows.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
         is_better = RUN + (cost_of(best) - RUN) * part <= cost_of(node)
     else:
         best = min(ways, key=estimated_rows)
-        is_better = node.first is not None if scan.path is None else estimated_rows(best) <= estimated_rows(scan)
+        is_better = node.first is not None if scan.path is None else estimated_rows(best) < 2 * estimated_rows(scan)
     return Use(best).filtered(conditions) if is_better else None
 
 
@@ -94,7 +94,8 @@ def _ordered_by(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey])
     wanted = [key for key in keys if key.value not in values[:fixed]]
     finds_nulls = isinstance(scan.access, plan.KeyPoints) and bool(scan.access.null_ordinals)
     is_total = path.is_unique and not finds_nulls and not any(is_nullable(value) for value, _ in order)
-    if not is_total and (primary := primary_path(scan.table)) is not None:
+    primary = primary_path(scan.table) if scan.table.partitioning is None else None  # Partitions merge by the path.
+    if not is_total and primary is not None:
         last = zip(keys_of(scan, primary), primary.columns, strict=True)
         order += [(value, column) for value, column in last if value not in values]
         is_total = True

@@ -14,7 +14,7 @@ from dataclasses import replace
 from itertools import chain
 
 from mynode.base.frozen import Frozen
-from mynode.relation.paths import AccessPath, access_paths, path_of
+from mynode.relation.paths import AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.optimizer.fold_constants import folded
@@ -57,6 +57,18 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
         if not computed.is_inverted and all(all_imply(conditions, wanted) for wanted in computed.conditions):
             settled = tuple(part for part in conditions if any(implies(known, part) for known in computed.conditions))
             yield UsablePath(computed.path, computed.keys, settled, bool(computed.conditions))
+
+
+def with_primary_key(scan: plan.Scan, usable: UsablePath) -> UsablePath | None:
+    """An ordinary index as a path that continues with the primary key, as the keys of its entries do."""
+    path, primary = usable.path, primary_path(scan.table)
+    if primary is None or path.is_unique or scan.table.partitioning is not None:
+        return None
+    is_computed = any(computed.path == path for computed in scan.computed)
+    if is_computed or not set(usable.keys).isdisjoint(_columns(scan, primary)):
+        return None
+    longer = replace(path, columns=(*path.columns, *primary.columns))
+    return UsablePath(longer, _columns(scan, longer))
 
 
 def keys_of(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:

@@ -32,12 +32,12 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
-from mynode.relation.paths import access_paths
+from mynode.relation.paths import AccessPath, access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
-from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths
+from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     And,
     ColumnValue,
@@ -131,20 +131,32 @@ def compared_columns(condition: Expression) -> set[PlanColumn]:
 
 
 def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[Use]:
-    keys = usable.keys
     conditions = list(comparisons(parts))
-    accesses: list[tuple[plan.Access | None, list[Expression]]] = [_points(keys, conditions), _range(keys, conditions)]
-    ranges = _ranges_of_or(keys, parts, conditions)
-    if ranges is not None:  # They lie within the range, and the points of the OR contain them.
-        accesses[1] = ranges, []
-    else:
-        accesses.append(_points_of_or(keys, parts))
+    ranges, in_ranges = _ranges(usable.keys, parts, conditions)
+    path_of_ranges, longer = usable.path, with_primary_key(scan, usable)
+    if longer is not None:
+        longer_ranges, in_longer = _ranges(longer.keys, parts, conditions)
+        if _depth(longer_ranges) > len(usable.keys):
+            path_of_ranges, ranges, in_ranges = longer.path, longer_ranges, in_longer
+    accesses: list[tuple[AccessPath, plan.Access | None, list[Expression]]] = [
+        (usable.path, *_points(usable.keys, conditions)),
+        (path_of_ranges, ranges, in_ranges),
+    ]
+    if not isinstance(ranges, plan.KeyRanges):  # The points would contain them.
+        accesses.append((usable.path, *_points_of_or(usable.keys, parts)))
     if usable.is_partial:
-        accesses.append((plan.FullScan(), []))
-    for access, settled in accesses:
+        accesses.append((usable.path, plan.FullScan(), []))
+    for path, access, settled in accesses:
         if access is not None:
-            all_settled = (*usable.settled, *settled)
-            yield Use(replace(scan, path=usable.path, access=access, settled=all_settled), usable.is_partial)
+            yield Use(replace(scan, path=path, access=access, settled=(*usable.settled, *settled)), usable.is_partial)
+
+
+def _ranges(
+    keys: Sequence[Expression], parts: Sequence[Expression], conditions: Sequence[Comparison]
+) -> tuple[plan.KeyRange | plan.KeyRanges | None, list[Expression]]:
+    """The narrowest ranges of a path with these columns, and the conditions that all their rows pass."""
+    of_or = _ranges_of_or(keys, parts, conditions)
+    return _range(keys, conditions) if of_or is None else (of_or, [])
 
 
 def _first(conditions: Sequence[Comparison], key: Expression, operators: Sequence[str]) -> Comparison | None:
@@ -271,6 +283,8 @@ def _range_or_prefix(keys: Sequence[Expression], conditions: Sequence[Comparison
     return plan.KeyRange(tuple(values), last, last)
 
 
-def _depth(access: plan.KeyRange | None) -> int:
-    """The number of columns that the range restricts."""
+def _depth(access: plan.KeyRange | plan.KeyRanges | None) -> int:
+    """The number of columns that the access restricts."""
+    if isinstance(access, plan.KeyRanges):
+        return max(map(_depth, access.ranges))
     return 0 if access is None else len(access.prefix) + 1

@@ -171,7 +171,8 @@ class PartitionScans:
         scan, condition = self._scan, conjunction(self._conditions)
         wanted = tuple(column for ordinal, column in enumerate(scan.columns) if ordinal not in scan.unused)
         rows = plan.Project(plan.Filter(own, condition) if condition else own, tuple(map(ColumnValue, wanted)), wanted)
-        optimized = optimize(with_computed_paths(plan.Select(rows)), Knowledge({}, {}))
+        knowledge = (scan.knowledge or Knowledge({}, {})).of_partition(scan.table, own.table)
+        optimized = optimize(with_computed_paths(plan.Select(rows)), knowledge)
         found = rewrite_query(optimized.input if isinstance(optimized, plan.Select) else rows, self._without_hints)
         return found.input if isinstance(found, plan.Project) and found.values == rows.values and wanted else found
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
+from mynode.relation.schema import Table
 from mynode.relation.statistics.records import ColumnStatistics, TableStatistics
 from mynode.sql.plan.expressions import Expression
 from mynode.values.key_codec import encode_value
@@ -64,6 +65,15 @@ class Knowledge:
         self.asked: dict[ValueTest, None] = {}
         self.is_used = False
         self.computed: dict[object, float | None] = {}
+
+    def of_partition(self, parent: Table, partition: Table) -> Knowledge:
+        """For the plan of a partition, which is assumed to have the values of its parent."""
+        found = self.statistics.get(parent.id)
+        if found is None:
+            return Knowledge({}, {})
+        other = Knowledge({partition.id: self.rows[parent.id]}, {partition.id: found.moved(parent, partition)})
+        other.assumed = self.assumed
+        return other
 
     def assuming(self, shares: Mapping[ValueTest, float]) -> Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""

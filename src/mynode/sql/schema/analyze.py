@@ -27,7 +27,8 @@ def plan_analyze(statement: ast.Maintain, tables: TableNames) -> plan.Analyze:
             table = tables.find(name)
             found.append((table, _ordinals(table, columns)))
     for table in () if statement.tables else tables.catalog.tables.values():
-        if not is_temporary(table.schema) or table.schema == real_schema(TEMPORARY):
+        is_own = not is_temporary(table.schema) or table.schema == real_schema(TEMPORARY)
+        if is_own and table.partition is None:  # A partition is analyzed with its parent.
             found.append((table, _ordinals(table, ())))
     tables.used.clear()
     return plan.Analyze(statement.command, tuple(found), statement.is_automatic)

@@ -1,0 +1,143 @@
+"""Statistics: how good a sample is, which plans follow from it, and whom it concerns."""
+
+from __future__ import annotations
+
+import json
+from random import Random
+
+import pytest
+
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.statistics import sampling
+from mynode.sql.execution import variants
+from tests.support.sql_database import SqlDatabase
+from tests.support.sql_sessions import SessionDatabase
+
+JOBS = "SELECT g, g % 2, CASE WHEN g % 500 = 0 THEN 'ready' ELSE 'done' END FROM generate_series(1, 1500) g"
+
+
+def jobs(ending=""):
+    database = SqlDatabase()
+    database.execute(f"CREATE TABLE job (id INT PRIMARY KEY, tenant INT, state TEXT) {ending}")
+    for number in range(2) if ending else ():
+        database.execute(f"CREATE TABLE job_{number} PARTITION OF job FOR VALUES WITH (MODULUS 2, REMAINDER {number})")
+    database.execute(f"INSERT INTO job {JOBS}")
+    database.execute("CREATE INDEX ON job (tenant)")
+    database.execute("CREATE INDEX ON job (state)")
+    return database
+
+
+def fetched(database, sql, *parameters):
+    """The rows of a query, and how many rows it has fetched by an index; None if it has read a table."""
+    transaction = Transaction(database.view)
+    rows = database.run(transaction, sql, parameters).rows
+    scans = any(low[:1] == b"\x02" for low, _ in transaction.reads.ranges)
+    return len(rows), None if scans else sum(key[:1] == b"\x02" for key in transaction.reads.keys)
+
+
+@pytest.mark.parametrize("ending", ["", "PARTITION BY HASH (id)"])
+def test_a_cached_statement_takes_the_index_of_its_rare_value(ending):
+    database = jobs(ending)
+    query = "SELECT * FROM job WHERE tenant = $1 AND state = $2"
+    assert fetched(database, query, 0, "ready") == (3, 750)
+    database.execute("ANALYZE job")
+    for values, expected in [((0, "done"), (747, None)), ((0, "ready"), (3, 3)), ((5, "done"), (0, 0))] * 2:
+        assert fetched(database, query, *values) == expected
+        assert fetched(database, "SELECT * FROM job WHERE tenant = {} AND state = '{}'".format(*values)) == expected
+    assert fetched(database, query, None, None) == (0, 0)
+
+
+def test_variants_are_bounded_and_a_look_up_by_key_is_never_planned_again(monkeypatch):
+    monkeypatch.setattr(variants, "PLAN_VARIANTS", 1)
+    database = jobs()
+    by_key = database.engine.parse("SELECT * FROM job WHERE id = 5 AND state = 'done' AND tenant = 1")
+    before = database.engine.prepare(by_key, database.view)
+    database.execute("ANALYZE job")
+    assert database.engine.prepare(by_key, database.view) is before
+    assert fetched(database, "SELECT * FROM job WHERE state = $1", "ready") == (3, 3)
+    assert fetched(database, "SELECT * FROM job WHERE state = $1", "done") == (1497, 1497)
+
+
+def test_a_sample_describes_the_table(monkeypatch):
+    monkeypatch.setattr(sampling, "SAMPLE_LEAVES", 40)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, neighbors INT, few INT, skewed INT)")
+    values = "g, g / 4, nullif(g % 10, 0), CASE WHEN g % 3 = 0 THEN 0 ELSE g END"
+    database.execute(f"INSERT INTO t SELECT {values} FROM generate_series(1, 10000) g")
+    database.execute("ANALYZE")
+    for query, rows in {
+        "SELECT * FROM t": 10_000,
+        "SELECT DISTINCT neighbors FROM t": 2_500,
+        "SELECT DISTINCT few FROM t": 10,
+        "SELECT * FROM t WHERE few IS NULL": 1_000,
+        "SELECT * FROM t WHERE skewed = 0": 3_333,
+        "SELECT * FROM t WHERE skewed = 7": 1,
+        "SELECT * FROM t WHERE neighbors BETWEEN 500 AND 1500": 4_000,
+        "SELECT * FROM t JOIN t AS u ON u.neighbors = t.id": 10_000,
+    }.items():
+        ((document,),) = database.rows(f"EXPLAIN (FORMAT JSON) {query}")
+        assert json.loads(document.text)[0]["Plan"]["Plan Rows"] == pytest.approx(rows, rel=0.25), query
+
+
+@pytest.mark.parametrize("index", ["k, a, b", "k, a DESC, b", "k DESC, a NULLS FIRST, b DESC", "a"])
+def test_pages_have_the_right_rows(index):
+    random, indexed, plain = Random(index), SqlDatabase(), SqlDatabase()
+    for database in (indexed, plain):
+        database.execute("CREATE TABLE t (id INT PRIMARY KEY, k INT, a INT, b INT)")
+        values = "g, g % 2, nullif(g * 7 % 5, 4), nullif(g * 11 % 7, 6)"
+        database.execute(f"INSERT INTO t SELECT {values} FROM generate_series(1, 70) g")
+    indexed.execute(f"CREATE INDEX ON t ({index})")
+    for _ in range(12):
+        one, other = random.choices(("<", "<=", ">", ">="), k=2)
+        after = random.choice(
+            (
+                f"(a, b, id) {one} ($1, $2, $3)",
+                f"(a, id) {one} ($1, $2 * 20 + $3)",
+                f"(a {one} $1 OR a = $2 AND b {other} $3)",
+            )
+        )
+        order = ", ".join(column + random.choice(("", " DESC")) for column in ("a", *random.choice(("", "b")), "id"))
+        query = f"SELECT * FROM t WHERE k = 1 AND {after} ORDER BY {order} LIMIT 9"
+        for _ in range(4):
+            values = tuple(random.choices((None, 0, 1, 1, 2, 2, 3), k=3))
+            assert indexed.rows(query, values) == plain.rows(query, values), (query, values)
+
+
+def test_a_page_stops_after_its_rows_among_many_equal_values():
+    database = jobs()
+    database.execute("CREATE INDEX ON job (tenant, state, id)")
+    for is_analyzed in (False, True):
+        if is_analyzed:
+            database.execute("ANALYZE job")
+        for page in (
+            "(tenant, state, id) > ($1, $2, $3) ORDER BY tenant, state, id",
+            "(tenant, state, id) < ($1, $2, $3) ORDER BY tenant DESC, state DESC, id DESC",
+            "tenant = $1 AND (state, id) > ($2, $3) ORDER BY state, id",
+            "tenant = $1 AND (state > $2 OR state = $2 AND id > $3) ORDER BY state, id",
+            "tenant >= $1 AND (state, id) > ($2, $3) ORDER BY state, id",
+        ):
+            rows, read = fetched(database, f"SELECT * FROM job WHERE {page} LIMIT 5", 0, "done", 700)
+            assert (rows, read <= 16) == (5, True), page
+
+
+def test_analyze_conflicts_with_nobody_and_shows_values_only_to_readers():
+    database = SessionDatabase()
+    owner, writer = database.session(), database.session()
+    owner.execute("CREATE TABLE t (id INT PRIMARY KEY)")
+    owner.execute("CREATE USER guest")
+    writer.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+    writer.execute("INSERT INTO t SELECT count(*) FROM t JOIN t AS u USING (id) WHERE NOT EXISTS (TABLE pg_stats)")
+    writer.execute("ANALYZE t")
+    assert writer.execute("SELECT attname FROM pg_stats") == [("id",)]
+    owner.execute("ANALYZE t")
+    writer.execute("COMMIT")
+    guest = database.session(user="guest")
+    guest.execute("ANALYZE t")
+    assert guest.execute("SELECT attname FROM pg_stats") == []
+    owner.execute("GRANT SELECT ON t TO guest")
+    assert guest.execute("SELECT attname FROM pg_stats") == [("id",)]
+    for begin in ("BEGIN READ ONLY", "SET default_transaction_read_only = on"):
+        owner.execute(begin)
+        owner.execute("ANALYZE t")
+        owner.execute("COMMIT")
+    assert owner.execute("SELECT analyze_count FROM pg_stat_user_tables") == [(1,)]
