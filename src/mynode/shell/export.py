@@ -51,7 +51,7 @@ _SETTINGS: Final = (
 
 _RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
-    WHERE relkind IN ('r', 'v', 'S') AND relpersistence <> 't'
+    WHERE relkind IN ('r', 'p', 'v', 'S') AND relpersistence <> 't'
         AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY c.oid"""
 _COLUMNS: Final = """SELECT attrelid::text, quote_ident(attname), format_type(atttypid, atttypmod),
     CASE WHEN attnotnull THEN ' NOT NULL' ELSE '' END, attidentity, attgenerated,
@@ -59,10 +59,18 @@ _COLUMNS: Final = """SELECT attrelid::text, quote_ident(attname), format_type(at
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum"""
 _CONSTRAINTS: Final = """SELECT conrelid::text, quote_ident(conname), contype, pg_get_constraintdef(oid)
-    FROM pg_constraint ORDER BY contype = 'p' DESC, conname"""
+    FROM pg_constraint WHERE conislocal OR (convalidated AND contype <> 'f') ORDER BY contype = 'p' DESC, conname"""
 _INDEXES: Final = """SELECT indrelid::text, pg_get_indexdef(indexrelid) FROM pg_index
     WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conindid = indexrelid AND contype IN ('p', 'u', 'x'))
     ORDER BY indexrelid"""
+_PARTITION_KEYS: Final = "SELECT partrelid::text, pg_get_partkeydef(partrelid) FROM pg_partitioned_table"
+_PARTITIONS: Final = """SELECT inhrelid::text, format('ALTER TABLE %s ATTACH PARTITION %s %s', inhparent::regclass,
+        inhrelid::regclass, pg_get_expr(relpartbound, oid))
+    FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE relkind IN ('r', 'p') ORDER BY oid"""
+_INDEX_PARTITIONS: Final = """SELECT indrelid::text,
+        format('ALTER INDEX %s ATTACH PARTITION %s', inhparent::regclass, inhrelid::regclass)
+    FROM pg_inherits JOIN pg_index ON indexrelid = inhrelid
+    WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conindid = inhparent AND contype <> 'f') ORDER BY inhrelid"""
 _SCHEMAS: Final = """SELECT format('CREATE SCHEMA %I', nspname) FROM pg_namespace
     WHERE nspname !~ '^pg_' AND nspname NOT IN ('public', 'information_schema') ORDER BY 1"""
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
@@ -86,7 +94,7 @@ _ROUTINES: Final = """SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(1
 _TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN tgenabled = 'O' THEN '' ELSE
         format(';%sALTER TABLE %s %s TRIGGER %I', chr(10), tgrelid::regclass,
             CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname) END
-    FROM pg_trigger ORDER BY oid"""
+    FROM pg_trigger WHERE tgparentid = 0 ORDER BY oid"""
 _NEEDED: Final = """SELECT coalesce(adrelid, ev_class, nullif(conrelid, 0), contypid, objid)::text,
         coalesce(nullif(typelem, 0), refobjid)::text
     FROM pg_depend LEFT JOIN pg_attrdef AS d ON d.oid = objid AND classid = 'pg_attrdef'::regclass
@@ -250,6 +258,9 @@ async def _read_schema(session: Session) -> _Schema:
         defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}
         after = [create for oid, create in indexes if oid in names]
+        after += [attach for oid, attach in await texts(_INDEX_PARTITIONS) if oid in names]
+        partitions = [attach for oid, attach in await texts(_PARTITIONS) if oid in names]
+        keys = {oid: f" PARTITION BY {key}" for oid, key in await texts(_PARTITION_KEYS)}
         identities: dict[str, str] = {}
         for oid, type_name, options, dependence, column in await texts(_SEQUENCES):
             if (name := names.get(oid)) is None:
@@ -281,13 +292,14 @@ async def _read_schema(session: Session) -> _Schema:
             [row[1:] for row in constraints if row[0] == oid],
         )
         for oid, name, kind in relations
-        if kind == "r"
+        if kind in ("r", "p")
     ]
     oids = {name: oid for oid, name in names.items()}
-    creates |= routines | {oids[table.name]: table.create for table in tables}
+    creates |= routines | {oids[table.name]: table.create + keys.get(oids[table.name], "") for table in tables}
     waiting = creates | views
-    before += _in_order(creates, waiting, needed)
+    before += (*_in_order(creates, waiting, needed), *partitions)
     after += [statement for table in tables for statement in table.after]
+    tables = [table for table in tables if oids[table.name] not in keys]  # Their partitions have the rows.
     return _Schema(before, tables, [*after, *_in_order(views, waiting, needed), *triggers], defaults, version)
 
 

@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.records import encode_record
 from mynode.relation.schema import Partition
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.index_expressions import shown_keys
+from mynode.sql.binding.index_expressions import shown_expression
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.catalog.objects import FIRST_ID
@@ -154,7 +154,7 @@ def _conditions(node: Node) -> list[str]:
     if node.is_default:
         others = [_joined("AND", _conditions(child)) for child in parent.children if child is not node]
         return [f"(NOT {_joined('OR', others)})"] if others else []
-    keys, types = shown_keys(parent.table, parent.key_index.columns, pretty=False), parent.key_types
+    keys, types = [shown_expression(parent.table, key) for key in parent.partitioning.keys], parent.key_types
 
     def constant(value: Value, ordinal: int) -> str:
         text = _literal(value, types[ordinal])

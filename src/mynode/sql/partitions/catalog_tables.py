@@ -131,7 +131,7 @@ def _partitioned(objects: CatalogObjects) -> Iterator[Row]:
                 *(objects.oid_of(node.table.key), node.partitioning.strategy[0], len(columns)),
                 0 if node.default is None else objects.oid_of(node.default.table.key),
                 Vector(column.ordinal + 1 for column in columns),
-                Vector(operator_class(type_, None) for type_ in types),
+                Vector(operator_class("btree", type_, None) for type_ in types),
                 Vector(facts_of(type_).collation for type_ in types),
                 ", ".join(node.key_index.expressions) or None,
             )

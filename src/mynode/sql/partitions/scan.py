@@ -148,9 +148,18 @@ class PartitionScans:
         """The path in whose order the rows are wanted."""
         return self._scan.path or primary_path(self._root.table) or unreachable("an ordered scan has a path")
 
+    @cached_property
+    def _order(self) -> tuple[AccessPath, tuple[Expression, ...]]:
+        """The path with the primary key appended, which is the order of its equal entries; and the values of both."""
+        path, key = self._path, primary_path(self._root.table)
+        values = keys_of(self._scan, path)
+        if key is None or path.is_primary:
+            return path, values
+        return replace(path, columns=path.columns + key.columns), values + keys_of(self._scan, key)
+
     def _merge_key(self) -> Callable[[Row, ExecutionContext], bytes]:
-        compute = Compiler(self._scan.columns).rows(None, keys_of(self._scan, self._path))
-        encode = self._path.encoder()
+        path, values = self._order
+        compute, encode = Compiler(self._scan.columns).rows(None, values), path.encoder()
         return lambda row, context: encode(compute([row], context)[0])
 
     def _plan(self, leaf: Node) -> plan.QueryNode:
@@ -186,14 +195,15 @@ class PartitionScans:
         """The same access to the partition's index; a sort if the index was created ON ONLY the parent."""
         scan, name = self._scan, counterpart(self._path.name, self._root, leaf)
         path = next((path for path in access_paths(leaf.table) if path.name == name), None)
-        if path is not None:
+        key = self._root.table.primary_key
+        if path is not None and (key is None or counterpart(key.name, self._root, leaf)):
             return note_computed_paths(replace(own, path=path, access=scan.access, reverse=scan.reverse))
-        values, conditions = keys_of(scan, self._path), scan.settled
+        (path, values), conditions = self._order, scan.settled
         if isinstance(scan.access, plan.KeyRange):
             conditions += (Not(IsNull(values[len(scan.access.prefix)])),)
         keys = [
             SortKey(value, column.descending != scan.reverse, column.nulls_first != scan.reverse)
-            for value, column in zip(values, self._path.columns, strict=True)
+            for value, column in zip(values, path.columns, strict=True)
         ]
         condition = conjunction(conditions)
         return plan.Sort(plan.Filter(own, condition) if condition else own, tuple(keys))
