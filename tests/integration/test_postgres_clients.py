@@ -237,22 +237,19 @@ async def test_a_copy_that_fails_leaves_nothing_and_names_the_line(url: str) -> 
     assert await in_thread(work) == (lines, (0,))
 
 
-async def test_a_copy_in_parts_may_be_longer_than_a_transaction(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.mvcc.writeset.MAX_WRITES_BYTES", 8 * MAX_APPEND_BYTES)
-
+async def test_a_copy_in_parts_keeps_the_rows_before_an_error(url: str) -> None:
     def work() -> object:
-        data = 9 * f"{'x' * MAX_APPEND_BYTES}\n"
+        data, counts = 3 * f"{'x' * MAX_APPEND_BYTES}\n" + "too\tmany\n", []
         with psycopg.connect(url, autocommit=True) as connection, connection.cursor() as cursor:
             cursor.execute("CREATE TABLE t (a TEXT)")
-            with pytest.raises(psycopg.Error) as caught, cursor.copy("COPY t FROM STDIN") as copy:
-                copy.write(data)
-            assert "copy_from_atomic_enabled" in (caught.value.diag.message_hint or "")
-            cursor.execute("SET copy_from_atomic_enabled = off")
-            with cursor.copy("COPY t FROM STDIN") as copy:
-                copy.write(data)
-            return connection.execute("SELECT count(*) FROM t").fetchone()
+            for is_atomic in ("on", "off"):
+                cursor.execute(f"SET copy_from_atomic_enabled = {is_atomic}")
+                with pytest.raises(psycopg.errors.BadCopyFileFormat), cursor.copy("COPY t FROM STDIN") as copy:
+                    copy.write(data)
+                counts += connection.execute("SELECT count(*) FROM t").fetchone()
+        return counts
 
-    assert await in_thread(work) == (9,)
+    assert await in_thread(work) == [0, 3]
 
 
 async def test_psycopg_takes_large_results_by_cursors(url: str) -> None:

@@ -42,9 +42,17 @@ MAX_ROW_BYTES: Final = 4 * MIB
 MAX_TRANSACTION_BYTES: Final = 8 * MIB
 """One log entry of a transaction: its read set, write set and result."""
 MAX_WRITES_BYTES: Final = 32 * MIB
-"""The writes of one transaction. If they do not fit into one entry, they are split into parts."""
+"""The definitions and notifications that one transaction writes. Until all nodes read format 3, its rows count too."""
 WRITES_PART_BYTES: Final = 1 * MIB
-"""The approximate size of each part."""
+"""One batch of an index build."""
+SPILLED_WRITES_BYTES: Final = 2 * MIB
+"""Whenever the rows and index entries of a transaction take this much, they move to a temporary file."""
+UNSTAGED_WRITES: Final = 4_096
+UNSTAGED_BYTES: Final = 1 * MIB
+"""A transaction with more writes, or more bytes, is staged before its commit; see `mvcc.overlay`."""
+STAGED_ENTRY_WRITES: Final = 16_384
+STAGED_ENTRY_BYTES: Final = 512 * KIB
+"""An entry with staged writes is full when it has so many."""
 MAX_STORED_RESULT_BYTES: Final = 1 * MIB
 """The rows that a single writing statement returns. They are replicated, so that a retry gets the same result."""
 MAX_READ_SET_ITEMS: Final = 4_096
@@ -139,7 +147,7 @@ BATCH_CONTEXTS: Final = 256
 """For how many combinations of a user and settings the batcher keeps their decoded form."""
 OPTIMISTIC_WRITES: Final = 256
 """A statement outside a transaction that writes more keys acquires its locks before it is proposed."""
-MAX_ROW_LOCKS: Final = 200_000
+MAX_ROW_LOCKS: Final = 100_000
 """A transaction that needs more locks on rows and unique keys locks their whole tables instead."""
 MAX_ADVISORY_LOCKS: Final = 20_000
 """For all sessions of a node together, so that it can declare them in one message."""
@@ -194,6 +202,12 @@ IDLE_VIEW_S: Final = 60
 
 # --- replicated state -----------------------------------------------------------------------------------------------
 # These decide what entries do, so they must be the same on all nodes. Changing one changes the state machine.
+STAGED_PART_WRITES: Final = 512
+STAGED_PART_BYTES: Final = 60 * KIB
+"""Staged writes are stored in parts of at most this size. Reading one key of an overlay decodes its whole part."""
+FOLDED_WRITES: Final = 4_096
+FOLDED_BYTES: Final = 1 * MIB
+"""One entry folds parts until it has moved so many writes into the tree."""
 MAX_OUTCOMES: Final = 100_000
 """The number of sessions whose last outcome the replicated outcome table keeps."""
 RETENTION_ENTRIES: Final = 100_000

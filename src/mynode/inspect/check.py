@@ -12,6 +12,7 @@ from mynode.base.errors import CorruptionError, OtherVersionError
 from mynode.base.limits import KIB, MIB
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.inspect.directories import data_directories
+from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_check import check_indexes
 from mynode.sql.execution import index_expressions
@@ -96,7 +97,7 @@ def check_disk(disk: Disk) -> DirectoryCheck:
         result.sizes += _describe_tree(sizes)
     if not pages.problems:
         with closing(PageEngine.open_read_only(disk)) as engine:
-            result.problems += check_indexes(ReadView(engine.applied_index, engine.tree))
+            result.problems += check_indexes(ReadView(engine.applied_index, overlaid(engine.tree)))
     if log is not None:
         result.problems += [problem for sizes in pages.checkpoints for problem in _gaps(sizes, log)]
     return result

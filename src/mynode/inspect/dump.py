@@ -15,13 +15,17 @@ from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.inspect.directories import data_directories
 from mynode.machine.commands import (
     BatchCommand,
+    CollectCommand,
     DrawCommand,
+    FoldCommand,
     PartCommand,
     RetainCommand,
+    StageCommand,
     TransactionCommand,
     decode_command,
 )
 from mynode.mvcc import keyspace
+from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.relation.catalog import Catalog
@@ -60,7 +64,7 @@ def dump_disk(disk: Disk, *, rows: int, entries: int) -> Iterator[str]:
         yield from _dump_metas(disk)
         with closing(PageEngine.open_read_only(disk)) as engine:
             yield f"root: {_describe_node(engine.tree.root)}"
-            yield from _dump_tables(ReadView(engine.applied_index, engine.tree), rows)
+            yield from _dump_tables(ReadView(engine.applied_index, overlaid(engine.tree)), rows)
     else:
         yield "tree: no checkpoint yet"
     log = recover(disk)
@@ -147,7 +151,11 @@ def _describe_entry(entry: Entry) -> str:
             statements = [(session, sequence)]
         case BatchCommand(requests=requests):
             statements = [(request.session, request.sequence) for request in requests]
-        case PartCommand():
+        case CollectCommand():
+            return f"{text}, collects garbage"
+        case FoldCommand():
+            return f"{text}, folds writes of large transactions into the tree"
+        case PartCommand() | StageCommand():
             return f"{text}, a part of a transaction with {len(command.writes)} writes"
         case RetainCommand(session, sequence, entries=kept):
             return f"{text}, session {session.hex()[:8]} #{sequence} retains {kept} entries"

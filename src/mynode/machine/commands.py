@@ -4,12 +4,14 @@ A command is a msgpack array that begins with a tag:
 
 | tag | command     | other elements                                                         |
 |-----|-------------|------------------------------------------------------------------------|
-| 1   | transaction | session, sequence, floor, view, reads, writes, result, [parts]         |
+| 1   | transaction | session, sequence, floor, view, reads, writes, result, [parts, staged] |
 | 2   | batch       | view, reads, writes, requests                                          |
 | 3   | retain      | session, sequence, floor, entries, result, [age_s]                     |
 | 4   | draw        | session, sequence, floor, counter, count                               |
 | 5   | part        | writes                                                                 |
 | 6   | collect     | [watermark, ranges, tombstones]; see `mvcc.garbage`                    |
+| 8   | stage       | staging, number, writes; see `mvcc.overlay`                            |
+| 9   | fold        |                                                                        |
 
 | element     | type                                                                                        |
 |-------------|---------------------------------------------------------------------------------------------|
@@ -23,6 +25,8 @@ A command is a msgpack array that begins with a tag:
 | writes      | array: key (bin), value (bin, or nil: delete), key, value, …; keys strictly ascending       |
 | result      | bin, which the state machine does not interpret                                             |
 | parts       | array of unsigned: the indexes of entries; only if there are any                            |
+| staged      | array: staging, the number of its entries, array of bin: tables; only if there is one       |
+| staging     | unsigned: the index of the first entry of a staged transaction, or 0 in that entry          |
 | requests    | array, not empty: [session, sequence, floor, result]; sessions strictly ascending           |
 | entries     | unsigned, from 1 to `limits.MAX_RETENTION_ENTRIES`                                          |
 | counter     | bin: a key                                                                                  |
@@ -55,10 +59,23 @@ from mynode.mvcc.garbage import Collection
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.writeset import Write
 
-_LAST_TAG: Final = 6
+_LAST_TAG: Final = 9
 _Positive: TypeAlias = Annotated[int, Meta(ge=1, le=2**63 - 1)]
 _Session: TypeAlias = Annotated[SessionId, Meta(min_length=16, max_length=16)]
 _Reads: TypeAlias = tuple[list[bytes], list[bytes | None], list[bytes]]
+
+
+class Staged(Frozen):
+    """The writes that a transaction has sent ahead in `StageCommand`s.
+
+    Attributes:
+        staging, entries: the index of the first of these entries, and their number.
+        tables: the keys of the locks of their tables, for the gate.
+    """
+
+    staging: _Positive
+    entries: _Positive
+    tables: tuple[bytes, ...]
 
 
 class TransactionCommand(Frozen):
@@ -73,6 +90,7 @@ class TransactionCommand(Frozen):
         writes: in key order.
         result: the answer to the client if the transaction commits; the outcome table keeps it.
         parts: the entries with the writes that come before `writes`, in key order.
+        staged: its rows and index entries, if it is large. They become visible together with `writes`.
     """
 
     session: _Session
@@ -83,6 +101,7 @@ class TransactionCommand(Frozen):
     writes: tuple[Write, ...]
     result: bytes
     parts: tuple[LogIndex, ...] = ()
+    staged: Staged | None = None
 
 
 class Request(Frozen):
@@ -161,7 +180,34 @@ class PartCommand(Frozen):
     writes: tuple[Write, ...]
 
 
-Command: TypeAlias = TransactionCommand | BatchCommand | RetainCommand | DrawCommand | PartCommand | CollectCommand
+class StageCommand(Frozen):
+    """The next rows and index entries of a large transaction. They are not visible yet.
+
+    Attributes:
+        staging: the index of the transaction's first entry; 0 in that entry.
+        number: how many entries came before it, so that a copy changes nothing.
+        writes: in key order, after those of the earlier entries. Without any, the transaction is given up.
+    """
+
+    staging: LogIndex
+    number: int
+    writes: tuple[Write, ...]
+
+
+class FoldCommand(Frozen, tag=9):
+    """Move the next writes of committed large transactions into the tree, if there are any. Anybody may propose it."""
+
+
+Command: TypeAlias = (
+    StageCommand
+    | FoldCommand
+    | TransactionCommand
+    | BatchCommand
+    | RetainCommand
+    | DrawCommand
+    | PartCommand
+    | CollectCommand
+)
 
 
 class _FlatTransaction(Frozen, tag=1):
@@ -173,6 +219,7 @@ class _FlatTransaction(Frozen, tag=1):
     writes: list[bytes | None]
     result: bytes
     parts: tuple[_Positive, ...] = ()
+    staged: Staged | None = None
 
 
 class _FlatBatch(Frozen, tag=2):
@@ -186,8 +233,14 @@ class _FlatPart(Frozen, tag=5):
     writes: list[bytes | None]
 
 
+class _FlatStage(Frozen, tag=8):
+    staging: Annotated[int, Meta(ge=0, le=2**63 - 1)]
+    number: int
+    writes: list[bytes | None]
+
+
 _DECODER: Final = msgspec.msgpack.Decoder(
-    _FlatTransaction | _FlatBatch | RetainCommand | DrawCommand | _FlatPart | CollectCommand
+    _FlatTransaction | _FlatBatch | RetainCommand | DrawCommand | _FlatPart | CollectCommand | _FlatStage | FoldCommand
 )
 
 
@@ -200,11 +253,13 @@ def encode_command(command: Command) -> bytes:
     fields: object
     match command:
         case TransactionCommand(session, sequence, floor, result=result):
-            parts = (command.parts,) if command.parts else ()
+            parts = (command.parts, command.staged) if command.staged else (command.parts,) if command.parts else ()
             fields = [1, session, sequence, floor, *_transaction(command), result, *parts]
         case BatchCommand(requests=requests):
             fields = [2, *_transaction(command), requests]
-        case RetainCommand() | DrawCommand() | CollectCommand():
+        case StageCommand(staging, number, writes):
+            fields = [8, staging, number, list(chain.from_iterable(writes))]
+        case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand():
             fields = command
         case PartCommand(writes):
             fields = [5, list(chain.from_iterable(writes))]
@@ -248,13 +303,18 @@ def decode_command(payload: bytes) -> Command:
         case _FlatTransaction():
             reads, writes = _read_set(*flat.reads), _writes(flat.writes)
             return TransactionCommand(
-                flat.session, flat.sequence, flat.floor, flat.view, reads, writes, flat.result, flat.parts
+                flat.session, flat.sequence, flat.floor, flat.view, reads, writes, flat.result, flat.parts, flat.staged
             )
         case _FlatBatch() if all(first.session < second.session for first, second in pairwise(flat.requests)):
             return BatchCommand(flat.view, _read_set(*flat.reads), _writes(flat.writes), flat.requests)
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
-        case RetainCommand() | CollectCommand():
+        case _FlatStage():
+            writes = _writes(flat.writes)
+            if not all(keyspace.is_of_table(key) for key, _ in writes[:1] + writes[-1:]):
+                raise ProtocolViolationError("only rows and index entries can be staged")
+            return StageCommand(flat.staging, flat.number, writes)
+        case RetainCommand() | CollectCommand() | FoldCommand():
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
             return flat

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Generator, Sequence
+from dataclasses import replace
 from operator import itemgetter
 from typing import Final, assert_never
 
@@ -18,15 +19,20 @@ from mynode.machine.commands import (
     BatchCommand,
     CollectCommand,
     DrawCommand,
+    FoldCommand,
     PartCommand,
     RetainCommand,
+    StageCommand,
     TransactionCommand,
     decode_command,
 )
 from mynode.machine.outcomes import Committed, Conflicted, Outcome, OutcomeTable, Refused, outcome_key
+from mynode.machine.staging import Staging
 from mynode.mvcc import keyspace
 from mynode.mvcc.counters import drawn
 from mynode.mvcc.gaps import Gaps
+from mynode.mvcc.garbage import Collection
+from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.past import Past
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
@@ -71,7 +77,10 @@ class Machine:
         "_engine",
         "_gaps",
         "_outcomes",
+        "_overlays",
         "_past",
+        "_staging",
+        "_written_bytes",
         "applied_index",
         "applying",
         "notifications",
@@ -88,6 +97,10 @@ class Machine:
         self._engine = engine
         self._past = Past(engine.tree, retention_entries, history_records)
         self._outcomes = OutcomeTable(engine.tree, max_outcomes)
+        self._staging = Staging(engine.tree, self._past)
+        self._overlays = self._staging.overlays
+        """Those of the adopted tree. During `apply`, `_staging` is ahead."""
+        self._written_bytes = 0
         self._gaps = Gaps()
         self.applied_index: LogIndex = engine.applied_index
         self.applying: LogIndex = self.applied_index
@@ -119,7 +132,7 @@ class Machine:
         outcomes: list[Outcome | None] = []
         membership: bytes | None = None
         last_index, bytes_since_pause = self.applied_index, 0
-        written_bytes = sum([len(entry.payload) for entry in entries])
+        self._written_bytes = sum([len(entry.payload) for entry in entries])
         for entry in entries:
             self.applying = entry.index
             invariant(entry.index == last_index + 1, "entries are applied in the order of the log, without a gap")
@@ -132,13 +145,14 @@ class Machine:
                 membership = entry.payload
             yield from self._past.end_entry(editor, entry.index, entry.time_ms)
             last_index = entry.index
-        self._engine.adopt(editor.commit(), last_index, entries[-1].term, membership, written_bytes=written_bytes)
+        self._engine.adopt(editor.commit(), last_index, entries[-1].term, membership, written_bytes=self._written_bytes)
+        self._overlays = self._staging.overlays
         self.applied_index = last_index
         return outcomes
 
     def view(self) -> ReadView:
         """The newest state."""
-        return ReadView(self.applied_index, self._engine.tree, gaps=self._gaps)
+        return ReadView(self.applied_index, overlaid(self._engine.tree, self._overlays), gaps=self._gaps)
 
     def status(self) -> MachineStatus:
         """Sizes for operators."""
@@ -158,6 +172,7 @@ class Machine:
         invariant(self.applied_index == self._engine.applied_index, "index and tree are adopted in one step")
         self._outcomes.check_invariants(tree)
         self._past.check_invariants(tree)
+        self._staging.check_invariants(tree)
 
     def _decide(self, editor: TreeEditor, entry: Entry) -> Generator[None, None, Outcome]:
         """Apply one command. An invalid command is refused; all nodes have the same bytes, so all of them refuse it.
@@ -175,10 +190,23 @@ class Machine:
         if isinstance(command, PartCommand):
             return self._keep_part(editor, entry)
         if isinstance(command, CollectCommand):
-            self._past.collect(editor, entry.index, command.collection)
+            self._collect(editor, entry.index, command.collection)
             yield
             return Committed(entry.index, b"", replayed=False)
+        if isinstance(command, StageCommand):
+            if not self._past.retention.since:  # From now on, only `_collect` moves the watermark.
+                self._collect(editor, entry.index, Collection(0))
+            is_kept = self._staging.stage(editor, entry.index, command)
+            return Committed(entry.index, b"", replayed=False) if is_kept else Conflicted(b"")
+        if isinstance(command, FoldCommand):
+            self._written_bytes += yield from self._staging.fold(editor)
+            return Committed(entry.index, b"", replayed=False)
         return (yield from self._apply_once(editor, entry.index, command))
+
+    def _collect(self, editor: TreeEditor, index: LogIndex, collection: Collection) -> None:
+        if overlays := self._staging.overlays:
+            collection = replace(collection, watermark=min(collection.watermark, overlays[0].version - 1))
+        self._past.collect(editor, index, collection)
 
     def _apply_once(
         self, editor: TreeEditor, version: Version, command: TransactionCommand | RetainCommand | DrawCommand
@@ -229,12 +257,14 @@ class Machine:
             return Refused.of(ProtocolViolationError("the command's view is newer than the command"))
         if command.view < self._past.retention.watermark(version):
             return Conflicted(b"")
-        changed = conflict(editor, command.view, command.reads)
+        changed = conflict(self._staging.seen(editor), command.view, command.reads)
         if changed is not None:
             return Conflicted(changed)
-        if isinstance(command, TransactionCommand) and command.parts:
+        if isinstance(command, TransactionCommand) and (command.parts or command.staged):
             parts = tuple(map(_part_key, command.parts))
             if any(editor.get(part, False) is None for part in parts):
+                return Conflicted(b"")
+            if command.staged and not self._staging.publish(editor, version, command.staged):
                 return Conflicted(b"")
             yield from self._write_parts(editor, version, parts)
         yield from self._write_in_steps(editor, version, command.writes)
@@ -273,6 +303,8 @@ class Machine:
             self._write(editor, version, writes[start : start + APPLY_STEP_WRITES])
 
     def _write(self, editor: TreeEditor, version: Version, writes: Sequence[Write]) -> None:
+        if self._staging.overlays:
+            self._staging.fold_keys(editor, writes)
         self._past.write(editor, writes, version)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from struct import pack
 from typing import Final, TypeAlias
@@ -24,6 +25,9 @@ MACHINE: Final = b"\xf0"
 """The state machine's own records, such as the outcomes of sessions. Transactions must not write them."""
 PARTS: Final = b"\xf0\x06"
 """Parts of the writes of large transactions, by the index of their entry; see `machine.commands.PartCommand`."""
+STAGED: Final = b"\xf0\x07"
+PUBLISHED: Final = b"\xf0\x08"
+"""The writes of large transactions before and just after their commit; see `mvcc.overlay`."""
 HISTORY: Final = b"\xf1"
 """Overwritten and deleted values, written by the state machine only; see `mvcc.history`."""
 
@@ -33,6 +37,29 @@ FIRST_DATABASE: Final[DatabaseId] = 0
 
 TABLE_BYTES: Final = 5
 """Keys that have the same first 5 bytes are rows of one table, or entries of its indexes."""
+
+
+def after_prefix(prefix: bytes) -> bytes:
+    """The lowest key above all keys with this prefix, which does not consist of 0xff alone."""
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes((stem[-1] + 1,))
+
+
+def is_of_table(key: bytes) -> bool:
+    """Whether this is the key of a row or of an index entry."""
+    return ROWS <= key < COUNTERS
+
+
+def crowded(counts: Counter[bytes], most: int) -> set[bytes]:
+    """The fewest tables without which at most so many keys are left, given the number of keys of each table."""
+    found: set[bytes] = set()
+    left = counts.total()
+    for table, count in counts.most_common():
+        if left <= most:
+            break
+        found.add(table)
+        left -= count
+    return found
 
 
 def table_of(key: bytes) -> bytes:

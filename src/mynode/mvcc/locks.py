@@ -7,12 +7,15 @@ them afterwards.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Set
 from typing import Final, TypeAlias
 
 from msgspec import Struct
 
 from mynode.base.frozen import Frozen
+from mynode.base.limits import MAX_ROW_LOCKS
+from mynode.mvcc.keyspace import COUNTERS, ROWS, TABLE_BYTES, crowded, table_of
 
 Modes: TypeAlias = int
 Locks: TypeAlias = dict[bytes, Modes]
@@ -110,28 +113,50 @@ class LockNotes(Struct):
     Attributes:
         busy: keys that other transactions were found to hold in an earlier run; for SKIP LOCKED and NOWAIT.
         wanted: the locks that it needs beyond those on the rows that it writes.
+        whole: the tables in which it needs more than `limits.MAX_ROW_LOCKS` allows, with the modes of these rows.
         is_explicit: whether some of them cannot be derived from its reads and writes, as with FOR UPDATE.
         skips: whether it has SKIP LOCKED.
         skipped: the rows that SKIP LOCKED has left out.
         predicates: see `Transaction.scan_for`.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
         is_optimistic: it is the first attempt at a statement outside a transaction block, which can simply run again.
+        builds_online: whether the session builds an index of a big table in batches, while others write to it.
         statements: how many statements have begun; functions and triggers run more than one.
     """
 
     busy: Set[bytes] = frozenset()
     wanted: Locks = {}
+    whole: Locks = {}
     is_explicit: bool = False
     skips: bool = False
     skipped: list[bytes] = []
     predicates: list[Predicate] = []
     reads_exactly: bool = False
     is_optimistic: bool = False
+    builds_online: bool = False
     statements: int = 0
+    _most: int = MAX_ROW_LOCKS
 
     def need(self, key: bytes, modes: Modes) -> None:
         """Note a lock that goes with a read or a write."""
-        self.wanted[key] = self.wanted.get(key, 0) | modes
+        wanted = self.wanted
+        wanted[key] = wanted.get(key, 0) | modes
+        if len(wanted) > self._most:
+            self._escalate()
+
+    def need_whole(self, table: bytes, modes: Modes) -> None:
+        """Note that too many rows of the table need these modes."""
+        self.whole[table] = self.whole.get(table, 0) | modes
+
+    def _escalate(self) -> None:
+        """Move the rows of the tables that have the most to `whole`. Those with NOWAIT must be asked for by name."""
+        wanted, whole = self.wanted, self.whole
+        rows = [key for key, modes in wanted.items() if modes < ACCESS_SHARE and ROWS <= key < COUNTERS]
+        counts = Counter([key[:TABLE_BYTES] for key in rows])
+        prefixes = crowded(counts, MAX_ROW_LOCKS // 16) | {key for key in counts if table_of(key) in whole}
+        for prefix, modes in {(key[:TABLE_BYTES], wanted.pop(key)) for key in rows if key[:TABLE_BYTES] in prefixes}:
+            self.need_whole(table_of(prefix), modes)
+        self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 
     def ask(self, key: bytes, modes: Modes) -> None:
         """Note a lock that the statement asks for."""

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Sequence
+from itertools import repeat
 from operator import itemgetter
 
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import invariant
 from mynode.mvcc import keyspace
+from mynode.mvcc.chunks import WriteChunk
 from mynode.mvcc.garbage import Collection, collect
 from mynode.mvcc.history import HORIZON_KEY, Samples, encode_number, history_key, horizon
 from mynode.mvcc.retention import Retention, put_retention, retention_of
 from mynode.mvcc.trickle import HISTORY_RECORDS, Trickle
 from mynode.mvcc.writeset import Write
-from mynode.storage.tree import Tree, TreeEditor
+from mynode.storage.nodes import LONG_VALUE_BYTES
+from mynode.storage.tree import MIN_FILL, Tree, TreeEditor
 
 
 class Past:
@@ -50,6 +53,16 @@ class Past:
         editor.put_all(writes, version, self._keep)
         if None in map(itemgetter(1), writes):
             self._tombstones += sum([value is None and key >= keyspace.ROWS for key, value in writes])
+
+    def write_chunk(self, editor: TreeEditor, chunk: WriteChunk, version: Version) -> int:
+        """Like `write`, but much faster for many rows or index entries. Returns about how many leaves have changed."""
+        keys, values = chunk
+        if self._trickle is not None or max(map(len, filter(None, values)), default=0) > LONG_VALUE_BYTES:
+            self.write(editor, list(zip(keys, values, strict=True)), version)
+            return len(keys) // MIN_FILL
+        replaced, records, leaves = editor.merge(keys, list(zip(repeat(version), values)), self._keep)
+        self._tombstones += values.count(None) - list(map(itemgetter(1), records)).count(None)
+        return leaves + editor.merge(list(map(history_key(version).__add__, replaced)), records, self._keep)[2]
 
     def _keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
         if (record := editor.get(key, False)) is not None:

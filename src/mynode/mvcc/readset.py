@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field
 from itertools import chain, islice, pairwise
 from typing import Final, TypeAlias
 
-from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS
+from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS, MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due
+from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, table_of
 
 KeyRange: TypeAlias = tuple[bytes, bytes | None]
 """low <= key < high; high None means to the end."""
@@ -30,7 +32,9 @@ class ReadSet:
         keys: a dict used as an ordered set, so that the encoding does not depend on hash seeds.
         ranges: in the order of reading; never empty, but they may overlap.
         present: keys that had a value. A deletion conflicts with them; an update does not.
-        is_exact: it has no bounds. Such a set never enters the log.
+        is_exact: it stays exact up to `limits.MAX_ROW_LOCKS`, and never enters the log. Beyond that, it has whole
+            tables instead of their keys.
+        whole: those tables, by the keys of their locks.
 
     Invariant: everything ever added is covered.
     """
@@ -39,6 +43,7 @@ class ReadSet:
     ranges: list[KeyRange] = field(default_factory=list)
     present: dict[bytes, None] = field(default_factory=dict)
     is_exact: bool = field(default=False, repr=False, compare=False)
+    whole: Set[bytes] = field(default=frozenset(), init=False, repr=False, compare=False)
     _size_bytes: int = field(default=0, init=False, repr=False, compare=False)
 
     def add_key(self, key: bytes) -> None:
@@ -118,8 +123,30 @@ class ReadSet:
 
     def _grow(self, added_bytes: int) -> None:
         self._size_bytes += added_bytes + _ITEM_OVERHEAD_BYTES
-        if (self._size_bytes > MAX_READ_SET_BYTES or len(self) > MAX_READ_SET_ITEMS) and not self.is_exact:
-            self._coarsen()
+        items = len(self.keys) + len(self.ranges) + len(self.present)
+        if not self.is_exact:
+            if items > MAX_READ_SET_ITEMS or self._size_bytes > MAX_READ_SET_BYTES:
+                self._coarsen()
+        elif items > (MAX_ROW_LOCKS // 8 if self.whole else MAX_ROW_LOCKS):
+            self._widen()
+
+    def add_table(self, table: bytes) -> None:
+        """Add all rows and index entries of a table, given the key of its lock."""
+        for prefix in (table, INDEXES + table[1:]):
+            self.add_range(prefix, after_prefix(prefix))
+
+    def _widen(self) -> None:
+        """Replace the keys of the tables that have the most by ranges. Whatever is left is a small part."""
+        counts = Counter([key[:TABLE_BYTES] for key in self.starts() if ROWS <= key < COUNTERS])
+        self.whole = self.whole | set(map(table_of, crowded(counts, MAX_ROW_LOCKS // 16)))
+        prefixes = {space + table[1:] for table in self.whole for space in (ROWS, INDEXES)}
+        self.keys = {key: None for key in self.keys if key[:TABLE_BYTES] not in prefixes}
+        self.present = {key: None for key in self.present if key[:TABLE_BYTES] not in prefixes}
+        outside = [(low, high) for low, high in self.ranges if low[:TABLE_BYTES] not in prefixes]
+        self.ranges = [*((prefix, after_prefix(prefix)) for prefix in sorted(prefixes)), *outside]
+        if len(self) > MAX_ROW_LOCKS // 8:  # There are that many tables, or definitions.
+            self.whole = self.whole | set(map(table_of, counts))
+            self.is_exact = False
 
     def _coarsen(self) -> None:
         """Turn the set into disjoint ranges, and join the closest neighbours until it is at half its limit."""

@@ -6,12 +6,14 @@ from collections.abc import Callable, Iterator, Set
 from itertools import islice
 from typing import Any, TypeAlias
 
+from mynode.base.pausing import pause_if_due
+from mynode.mvcc.chunks import WriteChunk, merged
 from mynode.mvcc.decoded import Decoder, Run
-from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
+from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, table_of
 from mynode.mvcc.locks import LockNotes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
-from mynode.mvcc.writeset import Write, WriteSet
+from mynode.mvcc.writeset import WriteSet
 
 Item: TypeAlias = tuple[bytes, bytes]
 """A key and its value."""
@@ -131,8 +133,11 @@ class Transaction:
 
     def get(self, key: bytes) -> bytes | None:
         """The value of `key` as this transaction sees it; None if there is none."""
-        if key in self.writes.values:
-            return self.writes.values[key]
+        writes = self.writes
+        if key in writes.values:
+            return writes.values[key]
+        if writes.spill is not None and (own := writes.spill.find(key)):
+            return own[0]
         if self.record_reads:
             self._reads.add_key(key)
         return self.view.get(key)
@@ -141,8 +146,8 @@ class Transaction:
         """Whether `key` has a value. If so, deleting the key conflicts with this transaction, but updating it does
         not. If not, the read counts as a search.
         """
-        if key in self.writes.values:
-            return self.writes.values[key] is not None
+        if own := self.writes.find(key):
+            return own[0] is not None
         found = self.view.get(key) is not None
         if self.record_reads and (found or self.records_searches):
             (self._reads.add_present if found else self._reads.add_key)(key)
@@ -150,16 +155,11 @@ class Transaction:
 
     def read_again(self, key: bytes) -> bytes | None:
         """Like `get`, but for a key that the read set already covers."""
-        if key in self.writes.values:
-            return self.writes.values[key]
-        return self.view.get(key)
+        own = self.writes.find(key)
+        return own[0] if own else self.view.get(key)
 
     def put(self, key: bytes, value: bytes) -> None:
-        """Set `key`.
-
-        Raises:
-            ProgramLimitExceededError: the transaction would be larger than `limits.MAX_WRITES_BYTES`.
-        """
+        """Set `key`. Raises the errors of `WriteSet.put`."""
         self.writes.put(key, value)
 
     def delete(self, key: bytes) -> None:
@@ -173,11 +173,11 @@ class Transaction:
         The part of the range that was walked enters the read set: all of it if the scan runs to its end, else up to the
         last key that it returned.
         """
-        items = self.view.scan(low, high, reverse=reverse)
-        if self.writes.values:
-            own = self.writes.in_range(low, high)
-            if own:
-                items = _merge(items, own[::-1] if reverse else own, reverse=reverse)
+        if (own := self.writes.chunks(low, high, reverse=reverse)) is None:
+            items = self.view.scan(low, high, reverse=reverse)
+        else:
+            leaves = _with_own(self.view.scan_leaves(low, high, reverse=reverse), own, reverse=reverse)
+            items = (item for keys, values in leaves for item in zip(keys, values, strict=True))
         if not self.record_reads:
             yield from items
             return
@@ -194,7 +194,7 @@ class Transaction:
 
     def scan_for(self, low: bytes, high: bytes, matters: Callable[[bytes, bytes | None], bool]) -> Iterator[Item]:
         """Like `scan`. Below SERIALIZABLE, only the changes that `matters` accepts conflict with it."""
-        if not self.records_searches:
+        if not self.records_searches and table_of(low) not in self.notes.whole:
             self.notes.predicates.append(Predicate(low, high, matters))
         return self.for_search().scan(low, high)
 
@@ -216,13 +216,15 @@ class Transaction:
             decoder: decodes the values.
             all_keys: if false, a decoded run may lack any key but its last, which saves time.
         """
-        if self.writes.values and self.writes.in_range(low, high):
-            runs = runs_of(self.scan(low, high, reverse=reverse), first, longest)
-            return runs if decoder is None else ((keys, decoder.decode(values)) for keys, values in runs)
         walk = _Walk(low, high, reverse=reverse)
-        runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
-        if decoder is not None:
-            runs = _decoded(runs, self.view, walk, decoder, longest, all_keys=all_keys)
+        leaves = self.view.scan_leaves(low, high, reverse=reverse)
+        if (own := self.writes.chunks(low, high, reverse=reverse)) is not None:
+            runs = _resized(_with_own(leaves, own, reverse=reverse), first, longest)
+            runs = runs if decoder is None else ((keys, decoder.decode(values)) for keys, values in runs)
+        elif decoder is None:
+            runs = _resized(leaves, first, longest)
+        else:
+            runs = _decoded(_resized(leaves, first, longest), self.view, walk, decoder, longest, all_keys=all_keys)
         return self._recorded(runs, walk) if self.record_reads else runs
 
     def _recorded(self, runs: Iterator[Run], walk: _Walk) -> Iterator[Run]:
@@ -276,27 +278,24 @@ def _resized(leaves: Iterator[Run], size: int, longest: int) -> Iterator[Run]:
     for more_keys, more_values in leaves:
         keys += more_keys
         values += more_values
-        while len(keys) >= size:
-            yield keys[:size], values[:size]
-            keys, values = keys[size:], values[size:]
-            size = min(size * 2, longest)
+        start = 0
+        while len(keys) - start >= size:
+            yield keys[start : start + size], values[start : start + size]
+            start, size = start + size, min(size * 2, longest)
+        del keys[:start], values[:start]
     yield keys, values
 
 
-def _merge(items: Iterator[Item], own: list[Write], *, reverse: bool) -> Iterator[Item]:
-    """`items` with the writes in `own` merged in. Both must be in the same order.
+def _with_own(leaves: Iterator[Run], own: Iterator[WriteChunk], *, reverse: bool) -> Iterator[Run]:
+    """The result of `ReadView.scan_leaves`, with the transaction's own writes.
 
     For example, (a, 1) (b, 2) (d, 4) with the writes b = None and c = 3 become (a, 1) (c, 3) (d, 4).
     """
-    item = next(items, None)
-    for own_key, own_value in own:
-        while item is not None and (item[0] > own_key if reverse else item[0] < own_key):
-            yield item
-            item = next(items, None)
-        if item is not None and item[0] == own_key:
-            item = next(items, None)
-        if own_value is not None:
-            yield own_key, own_value
-    if item is not None:
-        yield item
-        yield from items
+    ascending = ((keys[::-1], values[::-1]) for keys, values in leaves) if reverse else leaves
+    for chunk in merged([ascending, own], reverse=reverse):
+        pause_if_due()
+        keys, values = chunk
+        if None in values:
+            keys = [key for key, value in zip(keys, values, strict=True) if value is not None]
+            values = [value for value in values if value is not None]
+        yield (keys[::-1], values[::-1]) if reverse else (keys, values)

@@ -3,17 +3,28 @@
 from __future__ import annotations
 
 from bisect import bisect_left, insort
+from collections import Counter
+from collections.abc import Iterator
+from itertools import chain
 from typing import Final, TypeAlias
 
+from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.invariant import invariant
-from mynode.base.limits import MAX_UNDO_BYTES, MAX_WRITES_BYTES
+from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.mvcc.chunks import WriteChunk, merged
+from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table
+from mynode.mvcc.spill import Run, Spill
 
 Write: TypeAlias = tuple[bytes, bytes | None]
 """A key and its new value; None deletes."""
 
 _WRITE_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key and its value."""
+
+_INSERTED_KEYS: Final = 64
+"""Up to this number, new keys are inserted among the sorted ones one by one."""
 
 _Before: TypeAlias = tuple[bytes | None, ...]
 """What the write set held for a key at a savepoint: a 1-tuple, or an empty tuple if the key was not written."""
@@ -22,70 +33,159 @@ _Before: TypeAlias = tuple[bytes | None, ...]
 class WriteSet:
     """The last write of each key.
 
+    Args:
+        files: with these, the writes of rows and index entries move to a temporary file (`mvcc.spill`) whenever they
+            take `limits.SPILLED_WRITES_BYTES`. Then all that changes or reads them can pause, and raise
+            `TemporaryFileError`. What stays in memory is limited to `limits.MAX_WRITES_BYTES`.
+
     Attributes:
-        values: by key; None is a deletion. Read only; use `put` to change it.
-        size_bytes: upper bound of the encoded size, at most `limits.MAX_WRITES_BYTES`.
-        held_bytes: `size_bytes` plus the values that savepoints remember, which take at most `limits.MAX_UNDO_BYTES`.
+        values: the writes in memory, by key; None is a deletion. Read only; use `put` to change it.
+        spill: the writes in the file, which `values` hides; None as long as there are none.
 
     Savepoints nest; number 0 is the oldest. Each remembers the earlier writes of the keys that were written after it:
 
         put(a, 1)   savepoint()   put(a, 2)   put(b, 3)      values {a: 2, b: 3}   undo [{a: (1,), b: ()}]
         rollback_to(0)                                       values {a: 1}         undo [{}]
 
-    Invariants: `size_bytes` is the sum over `values`; the sorted keys, if there are any yet, are those of `values`.
+    Invariants: `_size_bytes` is the sum over `values`; the sorted keys, if there are any yet, and the new keys are
+    together those of `values`.
     """
 
-    __slots__ = ("_sorted_keys", "_undo", "_undo_bytes", "size_bytes", "values")
+    __slots__ = (
+        *("_full_bytes", "_new_keys", "_size_bytes", "_sorted_keys", "_spilled", "_undo", "_undo_bytes"),
+        *("files", "spill", "values"),
+    )
 
-    def __init__(self) -> None:
+    def __init__(self, files: TemporaryFiles | None = None) -> None:
+        self.files = files
         self.values: dict[bytes, bytes | None] = {}
-        self.size_bytes = 0
+        self.spill: Spill | None = None
+        self._size_bytes = self._undo_bytes = 0
+        self._full_bytes = SPILLED_WRITES_BYTES
+        """Beyond this size, `put` has more to do."""
+        self._spilled = 0, 0
+        """How many writes have moved to the file, and how many bytes."""
         self._sorted_keys: list[bytes] | None = None  # set by the first scan, which most transactions never need
+        self._new_keys: list[bytes] = []
         self._undo: list[dict[bytes, _Before]] = []
-        self._undo_bytes = 0
+
+    @property
+    def size_bytes(self) -> int:
+        """An upper bound of the encoded size."""
+        return self._size_bytes + self._spilled[1]
 
     @property
     def held_bytes(self) -> int:
         """The memory of the writes, and of the values that savepoints can restore."""
-        return self.size_bytes + self._undo_bytes
+        return self._size_bytes + self._undo_bytes
 
     def __len__(self) -> int:
-        return len(self.values)
+        """The number of written keys. Once there is a file, this is only an upper bound."""
+        return len(self.values) + self._spilled[0]
 
     def copy(self) -> WriteSet:
         """The same writes, without the savepoints."""
-        duplicate = WriteSet()
-        duplicate.values, duplicate.size_bytes = dict(self.values), self.size_bytes
+        duplicate = WriteSet(self.files)
+        duplicate.values, duplicate._size_bytes = dict(self.values), self._size_bytes
+        duplicate.spill, duplicate._spilled = self.spill and self.spill.copy(), self._spilled
         return duplicate
+
+    def find(self, key: bytes) -> tuple[bytes | None] | None:
+        """The last write of the key, in a tuple; None if there is none."""
+        if key in self.values:
+            return (self.values[key],)
+        return None if self.spill is None else self.spill.find(key)
+
+    def has_written_since(self, copy: WriteSet, key: bytes) -> bool:
+        """Whether the key was written after the copy was made. A write of the same value to the file goes unnoticed."""
+        now, then = self.find(key), copy.find(key)
+        if now and then and key in self.values:
+            return now[0] is not then[0]
+        return now != then
 
     def put(self, key: bytes, value: bytes | None) -> None:
         """Set `key`, or delete it if `value` is None.
 
         Raises:
-            ProgramLimitExceededError: the transaction would be larger than `limits.MAX_WRITES_BYTES`, or its
+            ProgramLimitExceededError: the writes in memory would be larger than `limits.MAX_WRITES_BYTES`, or the
                 savepoints larger than `limits.MAX_UNDO_BYTES`.
         """
-        if key in self.values:
-            added_bytes = len(value or b"") - len(self.values[key] or b"")
+        values = self.values
+        size_bytes = len(key) + _WRITE_OVERHEAD_BYTES + (len(value) if value else 0)
+        if self._size_bytes + self._undo_bytes + size_bytes > self._full_bytes:
+            self._make_room(key, size_bytes)
+            values = self.values
+        if key in values:
+            old = values[key]
+            size_bytes -= len(key) + _WRITE_OVERHEAD_BYTES + (len(old) if old else 0)
+            if self._undo and key not in self._undo[-1]:
+                self._undo_bytes += len(old) if old else 0
+                self._undo[-1][key] = (old,)
         else:
-            added_bytes = len(key) + len(value or b"") + _WRITE_OVERHEAD_BYTES
-        if self.size_bytes + added_bytes > MAX_WRITES_BYTES:
+            if self._undo:
+                self._undo[-1][key] = ()
+            if self._sorted_keys is not None:
+                self._new_keys.append(key)
+        self._size_bytes += size_bytes
+        values[key] = value
+
+    def _make_room(self, key: bytes, size_bytes: int) -> None:
+        """Spill if that is possible, and check the limits of what stays in memory."""
+        if self.files is not None and self.held_bytes + SPILLED_WRITES_BYTES // 2 > self._full_bytes:
+            self._spill(self.files)
+        if self.files is not None and is_of_table(key):
+            return
+        old = self.values.get(key, b"")
+        replaced = len(key) + len(old or b"") + _WRITE_OVERHEAD_BYTES if key in self.values else 0
+        if self._size_bytes + size_bytes - replaced > MAX_WRITES_BYTES:
+            if self.files is None:
+                what, hint = "", "Upgrade all nodes, or split the transaction into smaller ones."
+            else:
+                what, hint = " of definitions and notifications", "Split it into smaller ones."
             raise ProgramLimitExceededError(
-                f"the transaction writes more than {MAX_WRITES_BYTES} bytes", hint="Split it into smaller ones."
+                f"the transaction writes more than {MAX_WRITES_BYTES} bytes{what}", hint=hint
             )
-        if self._undo and key not in self._undo[-1]:
-            before: _Before = (self.values[key],) if key in self.values else ()
-            if self._undo_bytes + _length(before) > MAX_UNDO_BYTES:
-                raise ProgramLimitExceededError(
-                    f"the savepoints remember more than {MAX_UNDO_BYTES} bytes",
-                    hint="RELEASE savepoints that you do not need.",
-                )
-            self._undo_bytes += _length(before)
-            self._undo[-1][key] = before
-        self.size_bytes += added_bytes
-        if self._sorted_keys is not None and key not in self.values:
-            insort(self._sorted_keys, key)
-        self.values[key] = value
+        if self._undo and key not in self._undo[-1] and self._undo_bytes + len(old or b"") > MAX_UNDO_BYTES:
+            raise ProgramLimitExceededError(
+                f"the savepoints remember more than {MAX_UNDO_BYTES} bytes",
+                hint="RELEASE savepoints that you do not need.",
+            )
+
+    def _spill(self, files: TemporaryFiles) -> None:
+        """Move the writes of tables to the file: a run for each savepoint. If this raises, nothing has changed."""
+        spill = self.spill or Spill(files)
+        values = self.values.copy()
+        others = {key: values.pop(key) for key in [key for key in values if not ROWS <= key < COUNTERS]}
+        count, runs = len(values), list[tuple[int, Run]]()
+        for savepoints in range(len(self._undo), -1, -1):
+            undo = self._undo[savepoints - 1] if savepoints else None
+            pause_if_due()
+            keys = sorted(values if undo is None else undo.keys() - others.keys())
+            if keys:
+                pause_if_due()
+                runs.append((savepoints, spill.write([(keys, list(map(values.__getitem__, keys)))])))
+            for key in keys if undo else ():
+                if undo and (before := undo[key]):
+                    values[key] = before[0]
+                else:
+                    del values[key]
+        for savepoints, run in reversed(runs):
+            spill.add(savepoints, run)
+        size_bytes = self._size_bytes
+        self.values, self._sorted_keys, self._new_keys = others, None, []
+        self._undo = [{key: undo[key] for key in undo.keys() & others.keys()} for undo in self._undo]
+        self._size_bytes, self._undo_bytes = self._measured()
+        self._full_bytes = self.held_bytes + SPILLED_WRITES_BYTES
+        if runs:
+            self.spill = spill
+            self._spilled = self._spilled[0] + count, self._spilled[1] + size_bytes - self._size_bytes
+            spill.merge()
+
+    def _measured(self) -> tuple[int, int]:
+        return (
+            sum(len(key) + len(value or b"") + _WRITE_OVERHEAD_BYTES for key, value in self.values.items()),
+            sum(_length(before) for undo in self._undo for before in undo.values()),
+        )
 
     def overwrite(self, key: bytes, value: bytes) -> None:
         """Replace the value of a written key by one of the same length. No savepoint undoes this alone."""
@@ -102,26 +202,51 @@ class WriteSet:
         self._undo.append({})
         return len(self._undo) - 1
 
-    def written_since(self, savepoint: int) -> list[bytes]:
-        """The keys that were written after the savepoint."""
-        return [key for undo in self._undo[savepoint:] for key in undo]
+    def written_since(self, savepoint: int) -> dict[bytes, bytes | None]:
+        """The writes after the savepoint, for their locks.
+
+        Of those in the file, only rows are listed, and with empty values. If they are more than
+        `limits.MAX_ROW_LOCKS`, the prefixes of the tables with the most stand for their rows.
+        """
+        values = self.values
+        written = {key: values[key] for undo in self._undo[savepoint:] for key in undo}
+        if self.spill is None or self.spill.runs[-1][0] <= savepoint:
+            return written
+        counts = Counter({table: count for table, count in self.spill.counts(savepoint).items() if table < INDEXES})
+        whole = crowded(counts, MAX_ROW_LOCKS // 16) if counts.total() > MAX_ROW_LOCKS else set()
+        spilled: dict[bytes, bytes | None] = dict.fromkeys(sorted(whole), b"")
+        for table in sorted(counts.keys() - whole):
+            for keys, found in merged(self.spill.sources(table, after_prefix(table), since=savepoint)):
+                spilled.update(zip(keys, [value and b"" for value in found], strict=True))
+        return spilled | written
+
+    def tables(self) -> set[bytes]:
+        """The prefixes of `TABLE_BYTES` of the written rows and index entries."""
+        found = {key[:TABLE_BYTES] for key in self.values if ROWS <= key < COUNTERS}
+        return found if self.spill is None else found | self.spill.counts().keys()
 
     def rollback_to(self, savepoint: int) -> None:
         """Undo every write since the savepoint. The savepoint stays; those inside it are forgotten."""
         undone = self._undo[savepoint:]
         if undone and len(undone[0]) == len(self.values) and not any(undone[0].values()):
             self.values.clear()  # Nothing stays, so a large statement is undone without a long loop.
-            self.size_bytes, self._undo_bytes, self._sorted_keys, undone = 0, 0, None, []
+            self._size_bytes, self._undo_bytes, self._sorted_keys, undone = 0, 0, None, []
         for undo in reversed(undone):
             for key, before in undo.items():
                 self._undo_bytes -= _length(before)
                 self._restore(key, before)
         self._undo[savepoint:] = [{}]
+        if self.spill is not None:
+            self.spill.rollback_to(savepoint)
+            if not self.spill.runs:
+                self.spill, self._spilled = None, (0, 0)
 
     def release(self, savepoint: int) -> None:
         """Forget the savepoint and those inside it; the writes stay."""
         released = self._undo[savepoint:]
         del self._undo[savepoint:]
+        if self.spill is not None:
+            self.spill.release(savepoint)
         if not self._undo:
             self._undo_bytes = 0
             return
@@ -132,45 +257,90 @@ class WriteSet:
                     self._undo_bytes -= _length(before)
 
     def _restore(self, key: bytes, before: _Before) -> None:
-        self.size_bytes += _length(before) - len(self.values[key] or b"")
+        self._size_bytes += _length(before) - len(self.values[key] or b"")
         if before:
             self.values[key] = before[0]
         else:
-            self.size_bytes -= len(key) + _WRITE_OVERHEAD_BYTES
+            self._size_bytes -= len(key) + _WRITE_OVERHEAD_BYTES
             del self.values[key]
             self._sorted_keys = None
 
     def in_range(self, low: bytes, high: bytes | None) -> list[Write]:
-        """The writes with low <= key < high (None: to the end), in key order."""
+        """The writes in memory with low <= key < high (None: to the end), in key order."""
+        return [(key, self.values[key]) for key in self._keys_in(low, high)]
+
+    def _keys_in(self, low: bytes, high: bytes | None) -> list[bytes]:
         keys = self._sorted_keys
         if keys is None:
             keys = self._sorted_keys = sorted(self.values)
-        end = len(keys) if high is None else bisect_left(keys, high)
-        return [(key, self.values[key]) for key in keys[bisect_left(keys, low) : end]]
+        elif len(self._new_keys) <= _INSERTED_KEYS:
+            for key in self._new_keys:
+                insort(keys, key)
+        else:
+            keys += self._new_keys
+            keys.sort()
+        self._new_keys.clear()
+        return keys[bisect_left(keys, low) : len(keys) if high is None else bisect_left(keys, high)]
 
-    def forget(self, low: bytes, high: bytes) -> None:
-        """Forget the writes with low <= key < high, and all savepoints."""
-        self._undo.clear()
-        self._undo_bytes = 0
-        for key, value in self.in_range(low, high):
-            self.size_bytes -= len(key) + len(value or b"") + _WRITE_OVERHEAD_BYTES
+    def chunks(self, low: bytes, high: bytes | None, *, reverse: bool = False) -> Iterator[WriteChunk] | None:
+        """All writes in the range, as they are now; None if there are certainly none."""
+        sources = [] if self.spill is None else self.spill.sources(low, high, reverse=reverse)
+        if self.values and (keys := self._keys_in(low, high)):
+            sources.append(iter([(keys, list(map(self.values.__getitem__, keys)))]))
+        return merged(sources, reverse=reverse) if len(sources) > 1 else sources[0] if sources else None
+
+    def forget(self, table: bytes) -> None:
+        """Forget the writes with this prefix of `TABLE_BYTES`, and all savepoints."""
+        for key in self._keys_in(table, after_prefix(table)):
             del self.values[key]
-        self._sorted_keys = None
+        self._undo, self._sorted_keys = [], None
+        self._size_bytes, self._undo_bytes = self._measured()
+        if self.spill is not None:
+            self.spill.forget(table)
+            if not self.spill.runs:
+                self.spill, self._spilled = None, (0, 0)
+
+    def close(self) -> None:
+        """Free the file, with pauses. Its writes are gone afterwards."""
+        if self.spill is not None:
+            self.spill.close()
+            self.spill = None
 
     def in_order(self) -> tuple[Write, ...]:
-        """All writes in key order, as a command carries them."""
+        """All writes in key order, as a command carries them. There must be none in the file."""
+        invariant(self.spill is None, "a transaction with a file is staged")
         return tuple(sorted(self.values.items()))
+
+    def without_tables(self) -> tuple[Write, ...]:
+        """The writes that are not rows or index entries, in key order."""
+        return tuple(chain(self.in_range(b"", ROWS), self.in_range(COUNTERS, None)))
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if the sizes are wrong."""
-        size_bytes = sum(len(key) + len(value or b"") + _WRITE_OVERHEAD_BYTES for key, value in self.values.items())
-        invariant(self.size_bytes == size_bytes, "the size of a write set is the sum of its writes")
-        undo_bytes = sum(_length(before) for undo in self._undo for before in undo.values())
-        invariant(self._undo_bytes == undo_bytes, "the undo size is the sum of the undo records")
+        invariant((self._size_bytes, self._undo_bytes) == self._measured(), "the sizes are the sums of the writes")
         invariant(
             all(undo.keys() <= self.values.keys() for undo in self._undo), "every undo record belongs to a written key"
         )
-        invariant(self._sorted_keys in (None, sorted(self.values)), "the sorted keys are the written keys")
+        invariant(
+            self._sorted_keys is None or sorted(self._sorted_keys + self._new_keys) == sorted(self.values),
+            "the sorted keys are the written keys",
+        )
+
+
+class KeySet:
+    """A set of the keys of rows, which moves to a temporary file if the transaction's writes may."""
+
+    __slots__ = ("_keys",)
+
+    def __init__(self, writes: WriteSet) -> None:
+        self._keys = WriteSet(writes.files)
+
+    def __contains__(self, key: bytes) -> bool:
+        return self._keys.find(key) is not None
+
+    def add(self, key: bytes) -> None:
+        """Add a key. Raises the errors of `WriteSet.put`."""
+        self._keys.put(key, None)
 
 
 def _length(before: _Before) -> int:

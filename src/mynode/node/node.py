@@ -604,7 +604,8 @@ class Node:
 
     async def copy_state(self) -> tuple[ReadView, int]:
         """See `ClusterPort.copy_state`."""
-        return await self._access.open_fresh_view(), self.clock.now_ms()
+        view = await self._access.open_fresh_view()
+        return await self._collector.fold(view), self.clock.now_ms()
 
     async def transfer_leadership(self, to: NodeId | None) -> NodeId:
         """See `ClusterPort.transfer_leadership`."""

@@ -2,9 +2,9 @@
 
     client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 1,000 rows at a time ─► the session
 
-All rows of a COPY FROM are one transaction: the client's, or one of their own. So they cannot exceed
-`limits.MAX_WRITES_BYTES`. But if `copy_from_atomic_enabled` is off, each INSERT is committed at once. The node reports
-how many rows of an INSERT succeeded. So an error belongs to the next row, whose line is known.
+All rows of a COPY FROM are one transaction: the client's, or one of their own. But if `copy_from_atomic_enabled` is
+off, each INSERT is committed at once. The node reports how many rows of an INSERT succeeded. So an error belongs to the
+next row, whose line is known.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Final
 
 from mynode.base.errors import ProtocolViolationError, QueryCanceledError
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
-from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
+from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
 from mynode.postgres.exchange import Exchange
@@ -37,7 +37,6 @@ _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)cop
 _LONGEST_SHOWN: Final = 100
 _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 """While the client sends data, its transaction is not idle."""
-IN_PARTS_HINT: Final = "After SET copy_from_atomic_enabled = off, a COPY outside a transaction is committed in parts."
 DEFER_REFERENCES: Final = "SET CONSTRAINTS FOR COPY DEFERRED"
 CHECK_REFERENCES: Final = "SET CONSTRAINTS FOR COPY IMMEDIATE"
 """These surround the INSERTs, so that a row can refer to a later one; see `sql.execution.deferral`."""
@@ -243,8 +242,6 @@ class _Insert:
         self._waiting_bytes = 0
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
-        if error.sqlstate == ProgramLimitExceededError.sqlstate:
-            error = replace(error, hint=IN_PARTS_HINT)
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
 
 

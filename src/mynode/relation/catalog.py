@@ -1,8 +1,7 @@
 """The catalog: all schemas, tables and views, and how transactions change them. For the records see `catalog_codec`.
 
-DROP TABLE deletes the table's record only. One transaction could not delete the rows of a big table
-(`limits.MAX_WRITES_BYTES`), so they become garbage (`mvcc.garbage`). No later table can find them, because ids are
-never used again.
+DROP TABLE deletes the table's record only. Its rows become garbage (`mvcc.garbage`). No later table can find
+them, because ids are never used again.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Creates, fills and drops indexes.
 
-A small table gets its index in the transaction that creates it. For a big table, this would be a huge entry of the raft
-log, and all writers would have to wait while it is applied. So the index of a big table is built while others go on
-writing:
+An index gets its entries in the transaction that creates it, which locks the table against writers. Outside a
+transaction block, the index of a big table can instead be built *online*, while others go on writing:
 
 1. A small transaction adds the index to the table's record as *building*. No query uses the index yet, but every change
    of a row maintains it. Writers that planned their statement before have the table's record in their read set, so they
@@ -46,15 +45,14 @@ _MOST_BYTES: Final = MAX_TRANSACTION_BYTES // 4
 
 
 class IndexTooBigError(ProgramLimitExceededError):
-    """The table has too many rows to build the index `draft`, which has no id yet, in one transaction."""
+    """Asks the session to build the index `draft`, which has no id yet, online. Elsewhere it is an error."""
 
     sqlstate = "25001"
 
     def __init__(self, table: Table, draft: Index) -> None:
         super().__init__(
-            f'the table "{table.name}" has too many rows (more than {ROWS_INDEXED_AT_ONCE:,}, or long keys) to build '
-            f'index "{draft.name}" inside a transaction block',
-            hint="Run CREATE INDEX outside of the transaction block.",
+            f'the unfinished index "{draft.name}" cannot be completed inside a transaction block',
+            hint="Run CREATE INDEX outside of the transaction block, or drop the index first.",
         )
         self.table = table
         self.draft = draft
@@ -86,12 +84,12 @@ def _put(transaction: Transaction, table: Table) -> Table:
     return table
 
 
-def create_index(transaction: Transaction, table: Table, draft: Index) -> None:
+def create_index(transaction: Transaction, table: Table, draft: Index, *, online: bool) -> None:
     """Add an index with all its entries to a table; or, if it was built in batches, mark it as ready.
 
     Raises:
         UniqueViolationError: two rows have the same values.
-        IndexTooBigError: the index must be built in batches first.
+        IndexTooBigError: the index must be built in batches first: it is unfinished, or the table is big and `online`.
     """
     index = unfinished(table, draft)
     if index is not None:
@@ -103,7 +101,7 @@ def create_index(transaction: Transaction, table: Table, draft: Index) -> None:
     rows, entries = TableRows(table), entries_of(table, table.indexes[-1])
     for count, (key, record) in enumerate(transaction.scan(rows.low, rows.high)):
         pause_if_due()
-        if count >= ROWS_INDEXED_AT_ONCE or transaction.writes.size_bytes > _MOST_BYTES:
+        if online and (count >= ROWS_INDEXED_AT_ONCE or transaction.writes.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
         entries.add_existing(transaction, rows.decode(record), key)
 

@@ -112,7 +112,7 @@ def _records(transaction: Transaction, entries: Iterator[Item]) -> Iterator[Item
     for _, key in entries:
         record = transaction.get(key)
         if record is None:
-            invariant(key in transaction.writes.values, "an entry of an index refers to a row")
+            invariant(transaction.writes.find(key) is not None, "an entry of an index refers to a row")
             continue
         yield key, record
 

@@ -30,7 +30,7 @@ def before_commit(transaction: Transaction, catalog: Catalog, schema: str) -> No
     for table in [table for table in catalog.tables.values() if table.schema == schema]:
         if table.on_commit is OnCommit.DELETE_ROWS:
             for prefix in (row_prefix(table.id), index_prefix_of_table(table.id)):
-                transaction.writes.forget(prefix, prefix + ABOVE)
+                transaction.writes.forget(prefix)
         elif table.on_commit is OnCommit.DROP:
             for view in catalog.views_on([table.key]):
                 drop_relation(transaction, view.key)

@@ -38,6 +38,7 @@ from mynode.base.errors import SessionForgottenError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
+from mynode.base.limits import ROWS_INDEXED_AT_ONCE
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, SerializationFailureError, SqlError
 from mynode.machine.outcomes import Committed, Refused, stored_outcome
 from mynode.mvcc.keyspace import CATALOG
@@ -165,7 +166,8 @@ class Autocommit:
         transaction = coordinator.transaction
         answer: Collected | SqlError
         try:
-            coordinator.skips_locks = transaction.notes.is_optimistic = is_first
+            coordinator.skips_locks = is_first
+            transaction.notes.is_optimistic = is_first and not _can_take_long(write.parsed, view)
             answer = yield from runner.locked(coordinator, partial(self._run, write), None)
         except IndexTooBigError as needed:
             runner.data.locks.release_all()
@@ -184,6 +186,11 @@ class Autocommit:
         return _Done(answer, transaction.version)
 
     def _run(self, write: Write, transaction: Transaction) -> Collected:
+        write.runs += 1
+        if isinstance(tree := write.parsed.ast, ast.CreateIndex | ast.AlterTable):
+            # One transaction is much faster, but it must lock the table if somebody has written to it meanwhile.
+            is_concurrent = isinstance(tree, ast.CreateIndex) and tree.is_concurrent
+            transaction.notes.builds_online = is_concurrent or write.runs > 1 or transaction.writes.files is None
         result = self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
         if result.batches and (transaction.writes or write.is_retry):
             result.at_once()  # A result that cannot be stored fails before its statement locks anything.
@@ -208,7 +215,7 @@ class Autocommit:
         if isinstance(outcome, Committed | Refused):
             return outcome
         write.touched = {
-            key for key in chain(transaction.reads.starts(), transaction.writes.values) if key[:1] != CATALOG
+            key for key in chain(transaction.reads.starts(), transaction.writes.tables()) if key[:1] != CATALOG
         }
         return None
 
@@ -219,3 +226,8 @@ class Autocommit:
             return False
         transaction.see(fresh)
         return stored_outcome(fresh, self._runner.session_id, request.sequence) is None
+
+
+def _can_take_long(parsed: ParsedStatement, view: ReadView) -> bool:
+    """Whether this changes the schema and may read a big table. Other changes of the schema must not undo its work."""
+    return not isinstance(parsed.ast, ast.DataStatement) and view.tree.count > ROWS_INDEXED_AT_ONCE

@@ -206,7 +206,7 @@ class Batch:
         savepoint = writes.savepoint()
         try:
             result = self._result(job, numbers, savepoint)
-            written = writes.written_since(savepoint)
+            written = list(writes.written_since(savepoint))
         except BaseException:
             writes.rollback_to(savepoint)
             numbers.give_back()

@@ -141,7 +141,7 @@ class IndexBuild:
             if changes_catalog(transaction):  # Open transactions that write the table must end first.
                 read_catalog(transaction)
                 committed = Catalog.load(transaction.view, self._database)
-                needs = needs_of(transaction, transaction.writes.values, committed, locks.held, escalates=False)
+                needs = needs_of(transaction, transaction.writes.values, committed, locks.held)
                 yield from locks.acquire(needs.locks)
             coordinator = Coordinator(transaction, Level.SERIALIZABLE, locks, Catalog.load)
             submission = Submission(self._session, self._sequence, transaction.version)

@@ -50,6 +50,7 @@ from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
+from mynode.sql.execution.allowance import allowance
 from mynode.sql.execution.context import Execution, ExecutionContext, Memory
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
@@ -143,6 +144,7 @@ class Runner:
     def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
         """The coordinator for a new transaction."""
         data = self.data
+        transaction.writes.files = allowance().files if self._engine.numbers.source.is_available() else None
         return Coordinator(transaction, level, data.locks, self._engine.committed_catalog, data.advisory)
 
     def submission_of(self, request: StatementRequest, floor: Version) -> Submission:

@@ -39,12 +39,14 @@ class Write:
         parsed: its statement.
         submission: what is known about its attempts.
         touched: where its last attempt has read and written, if that attempt lost a conflict.
+        runs: how often this session has run it.
     """
 
     request: StatementRequest
     parsed: ParsedStatement
     submission: Submission
     touched: Collection[bytes] = ()
+    runs: int = 0
 
     @property
     def is_retry(self) -> bool:

@@ -14,7 +14,7 @@ import trio
 
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
+from mynode.base.sql_errors import SqlError
 from mynode.client.plain_values import plain_value
 from mynode.client.repetition import Repetition
 from mynode.client.result import Result
@@ -23,7 +23,6 @@ from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
 from mynode.postgres.copying import (
     CHECK_REFERENCES,
     DEFER_REFERENCES,
-    IN_PARTS_HINT,
     columns_query,
     field_at_fault,
     insert_of,
@@ -264,8 +263,6 @@ class Incoming:
         error.position = None
         if row is not None and at is not None:
             error.hint = hint_for_value(str(row[at]), is_number=at in number_columns(self._columns)) or error.hint
-        if isinstance(error, ProgramLimitExceededError):
-            error.hint = IN_PARTS_HINT
         if error.hint is None and self._layout is not None:
             error.hint = self._layout.hint_for(line)
 

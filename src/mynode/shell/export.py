@@ -38,7 +38,7 @@ from mynode.sql.syntax import ast
 from mynode.trio import connect
 
 _COPY_BYTES: Final = 2 * MIB
-"""After this much data, a new COPY begins, since each is one transaction in MyNode (`limits.MAX_WRITES_BYTES`)."""
+"""After this much data, a new COPY begins, so that versions of MyNode without large transactions can load the file."""
 _TIMEOUT_S: Final = 24 * 3600.0
 _SETTINGS: Final = (
     "search_path = public",

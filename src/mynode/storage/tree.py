@@ -246,7 +246,6 @@ class TreeReader:
         return node
 
 
-@final
 class Tree(TreeReader):
     """One immutable version of the map; O(1) to hold, safe to share.
 
@@ -413,6 +412,41 @@ class TreeEditor(TreeReader):
         self._owner = next_edit_number()
         self._replaced = []
         return tree
+
+    def as_tree(self) -> Tree:
+        """The edits so far, for reading. Unlike a committed tree, it is valid only until the next edit."""
+        return Tree(self.root, self.count, self._nodes, epoch=self._epoch)
+
+    def merge(
+        self, keys: list[bytes], records: list[Record], before_put: Callable[[TreeEditor, bytes, Version], None]
+    ) -> tuple[list[bytes], list[Record], int]:
+        """Like `put` for ascending keys without long values, but it inserts and replaces whole slices of each leaf.
+
+        Returns the keys that had a record, these records, and how many leaves it visited. A key with a long value is
+        not among them: `before_put` is called for it instead, and may edit the tree.
+        """
+        replaced: tuple[list[bytes], list[Record]] = [], []
+        start = leaves = 0
+        while start < len(keys):
+            path, leaf = self._own_path(keys[start])
+            bounds = (parent.separators[slot] for parent, slot in reversed(path) if slot < len(parent.separators))
+            end = len(keys) if (bound := next(bounds, None)) is None else bisect_left(keys, bound, start)
+            if leaf.long:
+                end = next((at for at in range(start, end) if keys[at] in leaf.long), end)
+            if end == start:
+                before_put(self, keys[start], records[start][0])
+                self.put(keys[start], *records[start])
+                start += 1
+                continue
+            fill, done = len(leaf.keys), _merge_into(leaf, keys, records, start, end, replaced)
+            self.count += len(leaf.keys) - fill
+            newest = max(map(version_of, records[start:done]))
+            for parent, slot in path:
+                parent.newest[slot] = max(parent.newest[slot], newest)
+            if len(leaf.keys) > FAN_OUT:  # The keys that follow will come right after the last one.
+                self._split(path, leaf, min(max(bisect_right(leaf.keys, keys[done - 1]), FAN_OUT // 2), MERGE_FILL))
+            start, leaves = done, leaves + 1
+        return *replaced, leaves
 
     def put_all(
         self,
@@ -634,8 +668,9 @@ class TreeEditor(TreeReader):
         split, a new root gets both halves, and the tree is one level deeper.
         """
         path, leaf = self._own_path(key)
-        node: Node = leaf
-        at = MERGE_FILL if key == leaf.keys[-1] else FAN_OUT // 2
+        self._split(path, leaf, MERGE_FILL if key == leaf.keys[-1] else FAN_OUT // 2)
+
+    def _split(self, path: list[tuple[Inner, int]], node: Node, at: int) -> None:
         while node.fill() > FAN_OUT:
             separator, right = node.split(at)
             if not path:
@@ -687,3 +722,31 @@ class TreeEditor(TreeReader):
             parent.newest[slot + 1] = right.newest_version()
         parent.separators = tuple(separators)
         parent.newest[slot] = left.newest_version()
+
+
+def _merge_into(
+    leaf: Leaf,
+    keys: list[bytes],
+    records: list[Record],
+    start: int,
+    end: int,
+    replaced: tuple[list[bytes], list[Record]],
+) -> int:
+    """Put the records from `start` to `end` into the leaf, until it is overfull. Returns where it stopped."""
+    own_keys, own_records = leaf.keys, leaf.records
+    while start < end and len(own_keys) <= FAN_OUT:
+        slot = bisect_left(own_keys, keys[start])
+        if slot < len(own_keys) and own_keys[slot] == keys[start]:
+            count = min(len(own_keys) - slot, end - start)
+            if own_keys[slot : slot + count] != keys[start : start + count]:
+                count = 1
+            replaced[0].extend(keys[start : start + count])
+            replaced[1].extend(own_records[slot : slot + count])
+            own_records[slot : slot + count] = records[start : start + count]
+        else:
+            gap_end = end if slot == len(own_keys) else bisect_left(keys, own_keys[slot], start, end)
+            count = min(gap_end - start, FAN_OUT + 1 - len(own_keys))
+            own_keys[slot:slot] = keys[start : start + count]
+            own_records[slot:slot] = records[start : start + count]
+        start += count
+    return start

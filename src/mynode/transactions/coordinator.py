@@ -27,44 +27,37 @@ consistent view.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Set
 from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import chain
 from typing import Final, TypeVar
 
-from mynode.base.ids import LogIndex, SessionId, Version
-from mynode.base.limits import (
-    KIB,
-    MAX_READ_SET_BYTES,
-    MAX_STORED_RESULT_BYTES,
-    MAX_TRANSACTION_BYTES,
-    OPTIMISTIC_WRITES,
-    WRITES_PART_BYTES,
-)
-from mynode.base.pausing import pause_if_due
+from mynode.base.ids import SessionId, Version
+from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, UNSTAGED_BYTES
 from mynode.base.sql_errors import (
+    DeadlockError,
     ForeignKeyViolationError,
     ProgramLimitExceededError,
     SerializationFailureError,
     SqlError,
     UniqueViolationError,
 )
-from mynode.machine.commands import PartCommand, TransactionCommand
+from mynode.machine.commands import Staged, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.mvcc.writeset import Write
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions.advisory import AdvisoryLocks
-from mynode.transactions.effects import OpenView, Steps, offer, open_view, propose_command
+from mynode.transactions.effects import OpenView, Steps, offer, open_view
 from mynode.transactions.gate import fences
 from mynode.transactions.guards import Guard
 from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of
 from mynode.transactions.schema_locks import SchemaGuard
@@ -78,8 +71,8 @@ _RUNS_WITH_ROW_LOCKS: Final = 8
 _DEPENDENCIES: Final = "read/write dependencies among transactions"
 _OF_VALUES: Final = "22", "23"
 """The classes of the errors that are about values and rows. Any other error may be due to any part of the catalog."""
-_MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
-"""Writes of this size fit into one entry, whatever the transaction has read and returns."""
+_GUARDS_COMPARED: Final = 16
+"""A guard of whole tables is not kept if one of so many before it says the same."""
 
 
 class Level(Enum):
@@ -137,6 +130,8 @@ class Coordinator:
         "_committed_catalog",
         "_final",
         "_guards",
+        "_large",
+        "_room",
         "_schema",
         "keeps_view",
         "level",
@@ -161,6 +156,9 @@ class Coordinator:
         self.keeps_view, self.may_move, self.skips_locks = level is Level.REPEATABLE_READ, True, False
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
+        self._large: Set[bytes] = frozenset()
+        self._room = MAX_ROW_LOCKS
+        """See `needs_of`."""
         self._schema: SchemaGuard | None = None
         self._final: Transaction | None = None
         if level is not Level.SERIALIZABLE:
@@ -236,8 +234,17 @@ class Coordinator:
                 transaction.writes.rollback_to(savepoint)
                 continue
             catalog = self._committed_catalog(statement)
-            needs = needs_of(statement, written, catalog, locks.held, escalates=restarts >= _RUNS_WITH_ROW_LOCKS)
-            granted = yield from self._acquire(statement, needs)
+            escalates = restarts >= _RUNS_WITH_ROW_LOCKS
+            needs = needs_of(
+                statement, written, catalog, locks.held, escalates=escalates, large=self._large, room=self._room
+            )
+            try:
+                granted = yield from self._acquire(statement, needs)
+            except DeadlockError:
+                if not (is_plain and needs.large):
+                    raise
+                self._keep_count(needs)  # Two loads of one table both want all of it, but may well have other keys.
+                return self._without_locks(statement, answer, mark)
             if isinstance(granted, Busy):
                 transaction.writes.rollback_to(savepoint)
                 busy.update(granted.keys)
@@ -270,13 +277,13 @@ class Coordinator:
         """Whether this is SERIALIZABLE as the session's default."""
         return self.level is Level.SERIALIZABLE and not self.keeps_view
 
-    def _is_plain(self, statement: Transaction, written: Sequence[bytes]) -> bool:
+    def _is_plain(self, statement: Transaction, written: Collection[bytes]) -> bool:
         """Whether the statement can do without locks: its reads are validated, and the gate can derive its locks."""
         return self.is_lenient and not (statement.notes.is_explicit or any(key[:1] == CATALOG for key in written))
 
-    def _gains_from_locks(self, written: Sequence[bytes]) -> bool:
+    def _gains_from_locks(self, written: Collection[bytes]) -> bool:
         """Whether a plain statement asks for locks. They cannot save a write of a row that was read before."""
-        if len(written) > OPTIMISTIC_WRITES:
+        if len(written) > OPTIMISTIC_WRITES or self.transaction.writes.spill is not None:
             return True
         is_unread = self.transaction.reads.keys.keys().isdisjoint(written)
         return not self.skips_locks and (is_unread or bool(self.locks.held))
@@ -337,13 +344,19 @@ class Coordinator:
 
     def _keep(self, statement: Transaction, needs: Needs, newest: ReadView | None, *, has_failed: bool) -> None:
         """Remember what COMMIT must validate."""
+        self._keep_count(needs)
         if self.level is not Level.SERIALIZABLE:
-            if not has_failed:
+            if not has_failed and (needs.rows or not needs.guard.is_implied_by(self._guards[-_GUARDS_COMPARED:])):
                 self._guards.append(needs.guard)
         elif self.transaction.record_reads:
             self.transaction.reads.add_all(self._all_reads(statement).reads)
             if newest is not None and statement.notes.is_explicit and not self.keeps_view:
                 self.move_to(newest)  # Later statements should see what the last holder of the locks has written.
+
+    def _keep_count(self, needs: Needs) -> None:
+        self._room -= needs.rows
+        if not needs.large <= self._large:  # Leave room for a few rows of other tables.
+            self._large, self._room = self._large | needs.large, max(self._room, MAX_ROW_LOCKS // 16)
 
     def _why_not(self, work: Callable[[Transaction], T], newest: ReadView) -> SqlError:
         """The error of a statement whose rows have changed: a violated constraint if the change explains it."""
@@ -381,7 +394,7 @@ class Coordinator:
             if self.needs_fences:
                 ranges = (predicate.low for guard in guards for predicate in guard.predicates)
                 rows = (key for guard in guards for key in guard.reads.starts() if key[:1] != CATALOG)
-                fenced += chain(writes.values, ranges, rows)
+                fenced += chain(writes.values, writes.tables() if writes.spill else (), ranges, rows)
             if fenced:
                 yield from self.locks.acquire(fences(fenced))
             view = yield from open_view(OpenView(self.transaction.version))
@@ -403,19 +416,29 @@ class Coordinator:
         return self._final
 
     def commit(self, submission: Submission, result: bytes, *, waits: bool = True) -> Steps[Outcome | TurnedAway]:
-        """Propose the transaction. If the gate turns it away, wait for the locks, and propose it again if `waits`."""
+        """Propose the transaction. If the gate turns it away, wait for the locks, and propose it again if `waits`.
+
+        A large transaction is staged first, so that it holds no fence meanwhile. It always waits.
+        """
+        writes = self.transaction.writes
+        staged = (yield from stage(writes)) if needs_staging(writes) else None
+        if not isinstance(staged, Staged | None):
+            return staged
         final = yield from self.final()
         if self._advisory is not None:
             self._advisory.fence(final)
-        command = yield from command_of(submission, final, result)
+        command = yield from command_of(submission, final, result, staged)
         if not isinstance(command, TransactionCommand):
             return command
         while isinstance(outcome := (yield from offer(command)), TurnedAway):
             submission.is_unsure |= not outcome.is_final
             yield from self.locks.acquire(outcome.locks, again=True)
-            if not waits:
+            if not waits and staged is None:
                 return outcome
         self.locks.release_all(is_committed=isinstance(outcome, Committed) and not outcome.replayed)
+        if staged is not None and isinstance(outcome, Committed):
+            writes.close()
+            yield from fold(outcome.version)
         return outcome
 
 
@@ -431,29 +454,15 @@ def _answer(work: Callable[[Transaction], T], statement: Transaction) -> tuple[T
         return error
 
 
-def command_of(submission: Submission, transaction: Transaction, result: bytes) -> Steps[TransactionCommand | Outcome]:
-    """The command that commits a transaction. Large writes are proposed before it, in parts, which can fail."""
-    writes = transaction.writes.in_order()
-    parts: list[LogIndex] = []
-    if transaction.writes.size_bytes > _MOST_AT_ONCE_BYTES:
-        for part in _parts(writes):
-            outcome = yield from propose_command(PartCommand(part))
-            if not isinstance(outcome, Committed):
-                return outcome
-            parts.append(outcome.version)
-        writes = ()
+def command_of(
+    submission: Submission, transaction: Transaction, result: bytes, staged: Staged | None = None
+) -> Steps[TransactionCommand | Outcome]:
+    """The command that commits a transaction. Writes that do not fit are proposed before it, which can fail."""
+    writes = transaction.writes.in_order() if staged is None else transaction.writes.without_tables()
+    parts = (yield from send_ahead(writes)) if transaction.writes.size_bytes > UNSTAGED_BYTES else ()
+    if not isinstance(parts, tuple):
+        return parts
     session, sequence, floor = submission.session, submission.sequence, submission.floor
     return TransactionCommand(
-        session, sequence, floor, transaction.version, transaction.reads, writes, result, tuple(parts)
+        session, sequence, floor, transaction.version, transaction.reads, () if parts else writes, result, parts, staged
     )
-
-
-def _parts(writes: Sequence[Write]) -> Iterator[tuple[Write, ...]]:
-    """The writes in parts of about `limits.WRITES_PART_BYTES`."""
-    start = size = 0
-    for end, (key, value) in enumerate(writes, 1):
-        size += len(key) + len(value or b"")
-        if size >= WRITES_PART_BYTES or end == len(writes):
-            pause_if_due()
-            yield tuple(writes[start:end])
-            start, size = end, 0

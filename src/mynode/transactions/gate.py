@@ -57,11 +57,14 @@ def fences(keys: Iterable[bytes]) -> Locks:
     return dict.fromkeys(sorted(names), SHARE_ROW_EXCLUSIVE)
 
 
-def implied_locks(writes: Iterable[Write], present: Iterable[bytes]) -> Locks:
-    """The locks that these writes need, and the rows whose existence they rely on. Tables come first, fences last."""
+def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Iterable[bytes] = ()) -> Locks:
+    """The locks that these writes need, and the rows whose existence they rely on. Tables come first, fences last.
+
+    Of `staged` writes, only the tables are known. Their transaction has asked for its row locks itself.
+    """
     rows = dict.fromkeys(present, FOR_KEY_SHARE)
     tables = {table_of(key): ROW_SHARE for key in rows}
-    starts: set[bytes] = set()
+    starts = set(staged)
     for key, value in writes:
         rows[key] = FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE
         starts.add(key[:TABLE_BYTES])
@@ -86,7 +89,9 @@ def statements_of(command: Commit) -> Iterator[tuple[SessionId, int]]:
 
 def in_the_way(table: LockTable, command: Commit, origin: NodeId, owners: Collection[Owner]) -> Locks:
     """The locks for which the command's sessions must wait; empty if it may be appended."""
-    needed, is_batch = implied_locks(command.writes, command.reads.present), isinstance(command, BatchCommand)
+    is_batch = isinstance(command, BatchCommand)
+    staged = command.staged.tables if isinstance(command, TransactionCommand) and command.staged else ()
+    needed = implied_locks(command.writes, command.reads.present, staged)
     taken = (key for key, modes in needed.items() if table.is_in_the_way(key, modes, owners, is_batch=is_batch))
     found = {key: needed[key] for key in islice(taken, BUSY_KEYS_TOLD)}
     if any(key[:1] == FENCE for key in found):  # With only some fences, it could be turned away again and again.
@@ -126,7 +131,7 @@ def _is_table(key: bytes) -> bool:
 
 def _changes_catalog(command: Commit) -> bool:
     """A transaction in parts may, too: its keys are not known here."""
-    has_parts = isinstance(command, TransactionCommand) and bool(command.parts)
+    has_parts = isinstance(command, TransactionCommand) and bool(command.parts or command.staged)
     return has_parts or any(key[:1] == CATALOG for key, _ in command.writes[:1])
 
 

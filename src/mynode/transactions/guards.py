@@ -39,6 +39,10 @@ class Guard(Frozen):
                 return False
         return not any(self._is_affected(view, predicate) for predicate in self.predicates)
 
+    def is_implied_by(self, earlier: Sequence[Guard]) -> bool:
+        """Whether it holds whenever one of these guards of older versions does."""
+        return not self.predicates and (not self.reads or any(each.reads == self.reads for each in earlier))
+
     def _is_affected(self, view: ReadView, predicate: Predicate) -> bool:
         return view.newest_exceeds(predicate.low, predicate.high, self.version) and any(
             version > self.version and predicate.matters(key, value)

@@ -16,12 +16,16 @@
 A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
 indexes not becoming garbage, and so survives a new index.
 
-Nobody else sees a temporary table or one that is not committed yet, so these need no locks.
+Nobody else sees a temporary table or one that is not committed yet, so these need neither locks nor guards.
+
+The memory for locks and guards is bounded. Once a transaction has more than `limits.MAX_ROW_LOCKS` of them, the tables
+with the most become *large*: it locks each as a whole, EXCLUSIVE or SHARE, and guards it as a whole.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
 from typing import Final
 
@@ -29,7 +33,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.garbage import notes_within
-from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, table_of
+from mynode.mvcc.keyspace import CATALOG, ROWS, TABLE_BYTES, crowded, is_of_table, table_of
 from mynode.mvcc.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -69,12 +73,16 @@ class Needs(Frozen):
         guard: what must be unchanged when they are granted, and until COMMIT.
         definitions: what must be unchanged only when they are granted.
         changes_schema: whether it changes the schema in a way that concerns others.
+        large: the large tables that it uses, by the keys of their locks.
+        rows: how many keys and ranges of the other tables the guard has.
     """
 
     locks: Locks
     guard: Guard
     definitions: Guard
     changes_schema: bool
+    large: Set[bytes]
+    rows: int
 
 
 def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
@@ -90,41 +98,64 @@ def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
 
 
 def needs_of(
-    statement: Transaction, written: Collection[bytes], committed: Catalog, held: Locks, *, escalates: bool
+    statement: Transaction,
+    written: Mapping[bytes, bytes | None],
+    committed: Catalog,
+    held: Locks,
+    *,
+    escalates: bool = False,
+    large: Set[bytes] = frozenset(),
+    room: int = MAX_ROW_LOCKS,
 ) -> Needs:
     """The locks and the guard of a statement that has run.
 
     Args:
-        written: the keys that it has written.
+        written: see `WriteSet.written_since`.
         committed: the catalog without the changes of its transaction.
         held: the transaction's locks so far.
-        escalates: lock whole tables instead of rows. This also happens beyond `limits.MAX_ROW_LOCKS`.
+        escalates: lock whole tables instead of rows.
+        large: the tables that are large already.
+        room: for how many more rows the transaction may have locks and guards.
     """
-    known, notes, values = shared_tables(committed), statement.notes, statement.writes.values
-    rows = notes.wanted.copy()
+    known, notes = shared_tables(committed), statement.notes
+    rows, in_whole = notes.wanted.copy(), notes.whole.copy()
     records: dict[bytes, bytes | None] = {}
     tables: Locks = {}
-    for key in written:
+    for key, value in written.items():
         pause_if_due()
         if key[:1] == ROWS:
-            rows[key] = rows.get(key, 0) | (FOR_UPDATE if values[key] is None else FOR_NO_KEY_UPDATE)
+            noted = in_whole if len(key) == TABLE_BYTES else rows
+            noted[key] = noted.get(key, 0) | (FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE)
             tables[key[:TABLE_BYTES]] = ROW_EXCLUSIVE
         elif key[:1] == CATALOG:
-            records[key] = values[key]
-    reads = ReadSet(is_exact=True)
-    if not statement.records_searches:
-        _add_rows(reads, statement.reads)
-        rows.update((key, FOR_SHARE) for key in with_pauses(reads.keys) if key not in rows)
-        for low in [low for low, _ in reads.ranges] + [each.low for each in notes.predicates]:
-            tables.setdefault(table_of(low), ROW_SHARE)
+            records[key] = value
+    guarded = None if statement.records_searches else statement.reads
+    if guarded is not None:
+        rows.update((key, FOR_SHARE) for key in with_pauses(guarded.keys) if key not in rows and is_of_table(key))
+        for low in [low for low, _ in guarded.ranges] + [each.low for each in notes.predicates]:
+            if is_of_table(low):
+                tables.setdefault(table_of(low), ROW_SHARE)
+        in_whole = dict.fromkeys(guarded.whole, FOR_SHARE) | in_whole
     on_schema = schema_locks_of(statement.view, records.items()) if records else {}
     checked = set()  # Nobody can write these tables, and the statement has only read their rows.
     for table, modes in _changed_tables(records, known).items() if on_schema else ():
         if modes != ACCESS_SHARE and tables.get(table) != ROW_EXCLUSIVE and not notes.is_explicit:
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
-    escalates |= len(held) + len(rows) > MAX_ROW_LOCKS
-    rows = _row_locks(rows, known, tables, reads, escalates=escalates)
+    if in_whole or len(rows) > room:
+        counts = Counter(filter(known.__contains__, map(table_of, with_pauses(rows))))
+        large = large | in_whole.keys()
+        large |= crowded(Counter({table: counts[table] for table in counts.keys() - large}), max(room, 0))
+    reads, predicates = ReadSet(is_exact=True), notes.predicates
+    if guarded is not None:
+        _add_rows(reads, guarded, known, large)
+        predicates = [each for each in predicates if (table := table_of(each.low)) in known and table not in large]
+    rows = _row_locks(rows, known, tables, reads, large, escalates=escalates)
+    count = len(reads) + len(predicates)
+    large = {table for table in large if table in known and (table in tables or table in in_whole)} if large else large
+    for table in sorted(large):
+        tables[table] = tables.get(table, 0) | _on_table(in_whole.get(table, FOR_SHARE))
+        reads.add_table(table)
     tables = {table: modes for table, modes in sorted(tables.items()) if table in known}
     definitions = ReadSet(is_exact=True)
     for table, modes in tables.items():
@@ -143,27 +174,35 @@ def needs_of(
         pause_if_due()
         if not whole or table_of(key) not in whole:
             locks[key] = rows[key]
-    return Needs(
-        locks, Guard(statement.version, reads, notes.predicates), Guard(statement.version, definitions), bool(on_schema)
-    )
+    guard = Guard(statement.version, reads, predicates)
+    return Needs(locks, guard, Guard(statement.version, definitions), bool(on_schema), large, count)
 
 
-def _add_rows(guarded: ReadSet, reads: ReadSet) -> None:
+def _add_rows(guarded: ReadSet, reads: ReadSet, known: Container[bytes], large: Container[bytes]) -> None:
     """Add the reads of rows and index entries. Definitions are guarded only for tables that are locked."""
-    for key in reads.keys:
+
+    def is_guarded(key: bytes) -> bool:
         pause_if_due()
-        if key[:1] in (ROWS, INDEXES):
-            guarded.add_key(key)
+        return is_of_table(key) and (table := table_of(key)) in known and table not in large
+
+    for key in filter(is_guarded, reads.keys):
+        guarded.add_key(key)
     for key in reads.present:
-        pause_if_due()
-        guarded.add_present(key)
+        if not is_of_table(key) or is_guarded(key):
+            guarded.add_present(key)
     for low, high in reads.ranges:
-        pause_if_due()
-        if low[:1] in (ROWS, INDEXES):
+        if is_guarded(low):
             guarded.add_range(low, high)
 
 
-def _row_locks(wanted: Locks, known: Collection[bytes], tables: Locks, reads: ReadSet, *, escalates: bool) -> Locks:
+def _on_table(row_modes: Modes) -> Modes:
+    """The lock on a table that stands for these locks on its rows."""
+    return EXCLUSIVE if row_modes & ~_SHARED else SHARE
+
+
+def _row_locks(
+    wanted: Locks, known: Container[bytes], tables: Locks, reads: ReadSet, large: Container[bytes], *, escalates: bool
+) -> Locks:
     """The locks on rows that others can see. Adds their tables to `tables`, and the rows to `reads`."""
     rows: Locks = {}
     for key, modes in wanted.items():
@@ -172,9 +211,10 @@ def _row_locks(wanted: Locks, known: Collection[bytes], tables: Locks, reads: Re
         if key == table:
             tables[table] = tables.get(table, 0) | modes
         elif table in known:
-            (reads.add_present if modes & ~NOWAIT == FOR_KEY_SHARE else reads.add_key)(key)
-            if escalates and not modes & NOWAIT:
-                tables[table] = tables.get(table, 0) | (EXCLUSIVE if modes & ~_SHARED else SHARE)
+            if table not in large:
+                (reads.add_present if modes & ~NOWAIT == FOR_KEY_SHARE else reads.add_key)(key)
+            if (escalates or table in large) and not modes & NOWAIT:
+                tables[table] = tables.get(table, 0) | _on_table(modes)
             else:
                 tables.setdefault(table, ROW_SHARE)
                 rows[key] = modes

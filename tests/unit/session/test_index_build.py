@@ -16,7 +16,6 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import TransactionCommand
 from mynode.relation.catalog import Catalog
-from mynode.relation.index_build import IndexTooBigError
 from mynode.relation.index_check import check_indexes
 from mynode.relation.schema import Index
 from mynode.session.effects import Emit, Propose
@@ -298,13 +297,11 @@ def test_a_step_whose_outcome_is_lost_is_taken_again(database: SessionDatabase) 
     assert check_indexes(database.machine.view()) == []
 
 
-def test_in_a_transaction_only_small_tables(database: SessionDatabase) -> None:
+def test_in_a_transaction_an_index_is_built_at_once(database: SessionDatabase) -> None:
     session = database.session()
     session.execute("BEGIN")
-    answer = session.answer("CREATE INDEX i ON t (a)")
-    assert answer.error is not None
-    assert answer.error.sqlstate == IndexTooBigError.sqlstate == "25001"
-    session.execute("ROLLBACK")
+    session.execute("CREATE INDEX i ON t (a)")
+    session.execute("COMMIT")
     session.execute("CREATE TABLE small (a INTEGER)")
     session.execute("BEGIN")
     session.execute("INSERT INTO small VALUES (1), (2), (2)")

@@ -1,28 +1,9 @@
-"""ALTER TABLE that writes rows anew: how far it goes, and that it leaves no number to be given twice."""
+"""ALTER TABLE that writes rows anew leaves no number to be given twice."""
 
 from __future__ import annotations
 
-import pytest
-
-from mynode.base.limits import MAX_WRITES_BYTES
-from mynode.base.sql_errors import ProgramLimitExceededError
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
-
-
-def test_a_table_too_large_to_be_rewritten_stays_as_it_is() -> None:
-    database = SqlDatabase()
-    database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT)")
-    length = 500_000
-    count = MAX_WRITES_BYTES // length + 1
-    for number in range(count):
-        database.execute(f"INSERT INTO t VALUES ({number}, repeat('x', {length}))")
-    with pytest.raises(ProgramLimitExceededError, match="too large to be rewritten") as caught:
-        database.execute("ALTER TABLE t ADD COLUMN r FLOAT DEFAULT random()")
-    assert caught.value.hint is not None
-    assert [column.name for column in database.execute("SELECT * FROM t LIMIT 1").columns] == ["id", "s"]
-    database.execute("ALTER TABLE t ADD COLUMN r FLOAT DEFAULT 0.5")
-    assert database.execute("SELECT count(*) FROM t WHERE r = 0.5").rows == [(count,)]
 
 
 def test_numbers_taken_before_the_commit_are_not_given_again() -> None:

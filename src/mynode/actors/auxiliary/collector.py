@@ -5,7 +5,8 @@
     open transactions ──┘
     of all nodes
 
-It proposes nothing unless it finds garbage, so an idle cluster stays idle.
+It also finishes the large transactions that their sessions have left: it folds the committed ones, and gives up the
+others. It proposes nothing unless it finds garbage, so an idle cluster stays idle.
 """
 
 from __future__ import annotations
@@ -24,11 +25,14 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import COLLECT_INTERVAL_S, COUNTED_RETENTION_S
-from mynode.machine.commands import CollectCommand
+from mynode.machine.commands import CollectCommand, Command, FoldCommand, StageCommand
 from mynode.machine.outcomes import Committed
+from mynode.machine.staging import unpublished
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import horizon, version_at
+from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.retention import retention_of, watermark
+from mynode.mvcc.view import ReadView
 from mynode.raft.effects import LeaderChange, Role
 from mynode.session.vacuum import Vacuum
 
@@ -72,6 +76,7 @@ class CollectorActor:
         self._silent_since: dict[NodeId, float] = {}
         self._own_entries = 0
         self._other_entries = -1
+        self._staged_since: dict[tuple[int, Version], float] = {}
         self._counted: Version = 0
         """What had expired by the count of entries when `_other_entries` last grew. If the collector's own entries
         could make history expire, they would wear away that of an idle cluster.
@@ -105,7 +110,9 @@ class CollectorActor:
         if not self._all_upgraded():
             return
         if not retention_of(self._access.newest_view.tree).since:
-            await self._propose(Collection(0))
+            await self._propose(CollectCommand(Collection(0)))
+        await self.fold(self._access.newest_view)
+        await self._give_up_staged()
         others = self._access.newest_view.version - self._own_entries
         was_idle, self._other_entries = others == self._other_entries, others
         expired = self._expired(is_idle=was_idle)
@@ -120,6 +127,24 @@ class CollectorActor:
             if reached < expired or reached >= self._tombstones_from:
                 return
         self._swept = expired
+
+    async def fold(self, view: ReadView) -> ReadView:
+        """This view, or the first later one that has no overlays. Any node can call it."""
+        while isinstance(view.tree, OverlaidTree):
+            began = trio.current_time()
+            view = await self._access.open_view(await self._propose(FoldCommand()))
+            await trio.sleep(trio.current_time() - began)  # Busy followers must not fall behind.
+        return view
+
+    async def _give_up_staged(self) -> None:
+        """Give up the staged transactions that make no progress, unless a node may still have their session."""
+        now, found = trio.current_time(), unpublished(self._access.newest_view.tree).items()
+        self._staged_since = {each: self._staged_since.get(each, now) for each in found}
+        if stalled := [each for each, since in self._staged_since.items() if now - since >= SILENCE_S]:
+            answers = (await self._errands.ask_all(FindOldest())).values()
+            for staging, version in stalled:
+                if _not_past_transactions(version + 1, answers) > version:
+                    await self._propose(StageCommand(staging, 0, ()))
 
     def _expired(self, *, is_idle: bool) -> Version:
         """The newest version that could be the watermark, if no transaction needed an older one."""
@@ -161,14 +186,14 @@ class CollectorActor:
     async def _remove(self, collections: Iterable[Collection]) -> None:
         for collection in collections:
             if collection.ranges or collection.tombstones:
-                await self._propose(collection)
+                await self._propose(CollectCommand(collection))
             else:
                 await trio.sleep(_REST_S)
 
-    async def _propose(self, collection: Collection) -> Version:
+    async def _propose(self, command: Command) -> Version:
         await trio.lowlevel.checkpoint_if_cancelled()  # The wait for a proposal cannot be cancelled.
         deadline = trio.current_time() + OUTCOME_PATIENCE_S
-        outcome = await self._access.propose(CollectCommand(collection), Reply(), deadline)
+        outcome = await self._access.propose(command, Reply(), deadline)
         if not isinstance(outcome, Committed):
             raise NodeBusyError("the leader did not accept a collection of garbage", hint="Try again later.")
         self._own_entries += 1
@@ -178,7 +203,7 @@ class CollectorActor:
 
     async def vacuum(self, errand: Vacuum) -> None:
         """Collect all garbage now, then wait until every node that answers has compacted its files. Any node can."""
-        version = (await self._access.open_fresh_view()).version
+        version = (await self.fold(await self._access.open_fresh_view())).version
         if self._all_upgraded():
             expired = self._expired(is_idle=False)
             if errand.ends_history and not retention_of(self._access.newest_view.tree).age_s:
@@ -187,7 +212,9 @@ class CollectorActor:
             sweep = self._sweep(max(reached, watermark(self._access.newest_view)))
             await self._remove(sweep.ranges())
             await self._remove(sweep.tombstones())
-            version = await self._propose(Collection(0))  # Its version tells this VACUUM from earlier ones.
+            version = await self._propose(
+                CollectCommand(Collection(0))
+            )  # Its version tells this VACUUM from earlier ones.
         deadline = trio.current_time() + _CATCH_UP_S
         while True:
             answers = (await self._errands.ask_all(Compact(version))).values()

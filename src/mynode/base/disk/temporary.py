@@ -99,6 +99,12 @@ class BlockFile:
         if not self._blocks:
             self._close()
 
+    def close(self) -> None:
+        """Give up all blocks at once, without a pause. Raises nothing."""
+        if self._file is not None:
+            with suppress(DiskError):  # Nobody needs the content, and the file has no name.
+                self._file.close()
+
     def _grow(self, room: int) -> int:
         if self._limit_bytes is not None and self._end + room > self._limit_bytes:
             raise TemporaryFileLimitError(

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from mynode.base.errors import ErrorSubject, InvariantViolation
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import CheckViolationError, NotNullViolationError, ProgramLimitExceededError
+from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     change_sequence,
@@ -27,7 +27,7 @@ from mynode.relation.catalog import (
     table_exists,
     with_new_sequences,
 )
-from mynode.relation.index_build import IndexTooBigError, create_index
+from mynode.relation.index_build import create_index
 from mynode.relation.names import RelationKey
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -49,7 +49,7 @@ def alter_table(node: plan.AlterTable) -> Execute:
     """ALTER TABLE.
 
     The execution raises `CheckViolationError`, `NotNullViolationError`, `ForeignKeyViolationError`,
-    `UniqueViolationError`, or `ProgramLimitExceededError` if the table has too many rows to add a key or index.
+    `UniqueViolationError` or `IndexTooBigError`.
     """
     before, after = node.table, node.alteration
     if before is None or after is None:
@@ -71,14 +71,8 @@ def alter_table(node: plan.AlterTable) -> Execute:
         if rewrite is not None:
             rewrite(TableRows(table), context)
         for draft in after.indexes:
-            try:
-                create_index(transaction, _current(transaction, table.key), draft)
-            except IndexTooBigError as error:
-                if after.is_alone:
-                    raise
-                raise ProgramLimitExceededError(
-                    error.message, hint="Add the constraint in a separate statement."
-                ) from None
+            online = after.is_alone and transaction.notes.builds_online
+            create_index(transaction, _current(transaction, table.key), draft, online=online)
         if after.not_null or after.rules.checks or after.foreign_keys:
             _check_rows(context, TableRows(table), after)
         return Completion("ALTER TABLE", -1)
@@ -151,21 +145,15 @@ def _rewriting(
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
         numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
-        try:
-            for number, (_, record) in enumerate(transaction.scan(old.low, old.high), 1):
-                pause_if_due()
-                row = changed(record, counters, context)
-                row = row if complete is None else complete([row], context)[0]
-                _refuse_nulls(table, row, not_null)
-                if row_id is None:
-                    new.insert(transaction, row)
-                else:
-                    new.insert_at(transaction, row_id(number), row)
-        except ProgramLimitExceededError as error:
-            raise ProgramLimitExceededError(
-                f'table "{table.name}" is too large to be rewritten in one transaction: {error.message}',
-                hint="Copy its rows to a new table in batches, then rename the new table.",
-            ) from None
+        for number, (_, record) in enumerate(transaction.scan(old.low, old.high), 1):
+            pause_if_due()
+            row = changed(record, counters, context)
+            row = row if complete is None else complete([row], context)[0]
+            _refuse_nulls(table, row, not_null)
+            if row_id is None:
+                new.insert(transaction, row)
+            else:
+                new.insert_at(transaction, row_id(number), row)
 
     return rewrite
 

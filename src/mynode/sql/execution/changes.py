@@ -5,7 +5,7 @@ The builder ensures that the source does not read rows that the statement has wr
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Final
@@ -15,12 +15,13 @@ from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.indexes import IndexEntries
+from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
 from mynode.sql.execution.output import Returning
 from mynode.sql.execution.row_checks import RowCheck
+from mynode.sql.execution.spool import Backlog
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 
@@ -94,14 +95,14 @@ def update(
     """
     rows, check, foreign_keys = target.rows, target.check, target.foreign_keys
     width, table_id = len(rows.table.columns), rows.table.id
+    bits = {index: 1 << ordinal for ordinal, index in enumerate(rows.indexes)}
 
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         count = 0
-        moved: list[Row] = []
         returned: list[Row] = []
-        without_entry: list[tuple[Sequence[IndexEntries], Row, bytes]] = []
+        unplaced = Backlog(context.memory)
         for given in source(context):
             count += len(given)
             batch = check(given, context)
@@ -113,35 +114,34 @@ def update(
                     consequences.updated(table_id, new_key, rows.read_again(transaction, key), row)
                 if new_key != key:
                     rows.remove(transaction, key)
-                    moved.append(row)
+                    unplaced.append((*row, None, 0))
                 elif late := rows.update(transaction, key, row):
-                    without_entry.append((late, row, key))
+                    unplaced.append((*row, key, sum([bits[index] for index in late])))
             if returning is not None:
                 returned += returning.of(batch, context)
         if in_merge and context.unsettled is not None:
-            context.unsettled.insert(0, partial(_place, rows, transaction, moved, without_entry))
-        elif moved or without_entry:
-            _place(rows, transaction, moved, without_entry)
+            context.unsettled.insert(0, partial(_place, rows, transaction, unplaced))
+        elif unplaced:
+            _place(rows, transaction, unplaced)
         yield from finish(consequences, returning, returned)
         return Completion(f"UPDATE {count}", count)
 
     return run
 
 
-def _place(
-    rows: TableRows,
-    transaction: Transaction,
-    moved: Sequence[Row],
-    without_entry: Sequence[tuple[Sequence[IndexEntries], Row, bytes]],
-) -> None:
-    """Insert the rows that have new keys, and the index entries that have new values."""
-    for row in moved:
-        pause_if_due()
-        rows.insert(transaction, row)
-    for indexes, row, key in without_entry:
-        pause_if_due()
-        for index in indexes:
-            index.add(transaction, row, key)
+def _place(rows: TableRows, transaction: Transaction, unplaced: Backlog) -> None:
+    """Insert the rows that have new keys, and the index entries that have new values.
+
+    After its values, a row has its key, or None if it has moved; and a bit for each index that lacks its entry.
+    """
+    for noted in unplaced.drain():
+        row, key, lacking = noted[:-2], noted[-2], noted[-1]
+        if not isinstance(key, bytes) or not isinstance(lacking, int):
+            rows.insert(transaction, row)
+            continue
+        for ordinal, index in enumerate(rows.indexes):
+            if lacking >> ordinal & 1:
+                index.add(transaction, row, key)
 
 
 def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, returning: Returning | None) -> Execute:
@@ -178,12 +178,16 @@ def once_each(source: Batches, key_ordinal: int, *, in_merge: bool = False) -> B
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        seen: set[Value] = set()
+        keys, others = KeySet(context.transaction.writes), set[Value]()
         for batch in source(context):
             first: list[Row] = []
             for row in batch:
-                if row[key_ordinal] not in seen:
-                    seen.add(row[key_ordinal])
+                key = row[key_ordinal]
+                if isinstance(key, bytes) and key not in keys:
+                    keys.add(key)
+                    first.append(row)
+                elif not isinstance(key, bytes) and key not in others:  # A view has its old row there.
+                    others.add(key)
                     first.append(row)
                 elif in_merge:
                     raise merged_twice()

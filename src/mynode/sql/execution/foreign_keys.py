@@ -9,17 +9,24 @@ For example, `order` refers to `customer` with ON DELETE CASCADE, and `item` ref
         customer 1 is deleted       ->  action: delete order 7 of customer 1
         order 7 is deleted          ->  note that no item may refer to order 7
         no actions are left         ->  error if an item still refers to order 7
+
+A large statement keeps its notes in the temporary file: those of new rows whose parent does not exist yet, and those of
+deleted parents, which are then handled in portions. Only changed keys of parents must fit into memory, because one can
+take the place of another.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
-from typing import TypeAlias
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import pause_if_due
+from mynode.base.invariant import unreachable
+from mynode.base.limits import MAX_ROW_LOCKS, ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ForeignKeyViolationError
+from mynode.mvcc.locks import FOR_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
@@ -30,11 +37,14 @@ from mynode.sql.binding.late import partitions, routines
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.deferral import reference_of
 from mynode.sql.execution.row_checks import RowCheck
+from mynode.sql.execution.spool import Backlog
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.values.compare import exact
 from mynode.values.restrictions import stored_as
 from mynode.values.types import Row
 
+_PORTION: Final = MAX_ROW_LOCKS
+"""How many notes of one kind are kept in memory."""
 _Moves: TypeAlias = dict[Row, Row | None]
 """Maps the old referenced values of changed rows to their new values, or to None for deleted rows."""
 
@@ -87,30 +97,43 @@ class ForeignKeys:
 class Consequences:
     """The changes of one execution whose foreign keys are not checked yet."""
 
-    __slots__ = ("_context", "_foreign_keys", "_late", "_transaction", "_unchecked", "_waiting")
+    __slots__ = (
+        "_context",
+        "_deleted",
+        "_doubtful",
+        "_foreign_keys",
+        "_late",
+        "_transaction",
+        "_unchecked",
+        "_waiting",
+    )
 
     def __init__(self, foreign_keys: ForeignKeys, context: ExecutionContext) -> None:
         self._foreign_keys = foreign_keys
         self._context = context
         self._transaction: Transaction = context.transaction
         self._waiting: dict[Reference, _Moves] = {}
-        self._late: list[tuple[Reference, _Moves]] = []
-        self._unchecked: list[tuple[Reference, bytes]] = []
+        self._late: list[tuple[Reference, Iterable[_Moves]]] = []
+        self._unchecked: list[tuple[Reference, bytes, Row]] = []
+        self._doubtful: dict[Reference, Backlog] = {}
+        """The keys of new rows whose parent did not exist when `_unchecked` was full."""
+        self._deleted: dict[Reference, Backlog] = {}
+        """The values of deleted parents for which `_waiting` had no room."""
 
     # --- what has been done -------------------------------------------------------------------------------------------
 
     def inserted(self, table_id: int, key: bytes, row: Row) -> None:
         """Note that a new row was written at the key."""
         for reference in self._foreign_keys.outgoing.get(table_id, ()):
-            if reference.of_child(row) is not None:
-                self._unchecked.append((reference, key))
+            if (values := reference.of_child(row)) is not None:
+                self._refers(reference, key, values)
 
     def updated(self, table_id: int, key: bytes, old: Row, new: Row) -> None:
         """Note that a row has new values, and is now at the key."""
         for reference in self._foreign_keys.outgoing.get(table_id, ()):
             values = reference.of_child(new)
             if values is not None and values != reference.of_child(old):
-                self._unchecked.append((reference, key))
+                self._refers(reference, key, values)
         for reference in self._foreign_keys.incoming.get(table_id, ()):
             before, after = reference.of_parent(old), reference.of_parent(new)
             if before is not None and (before != after or _differs_in_form(reference, old, new)):
@@ -133,7 +156,31 @@ class Consequences:
 
     def _moved(self, reference: Reference, before: Row, after: Row | None) -> None:
         """Note that other rows may still refer to the old values. All changes of one reference are handled together."""
-        self._waiting.setdefault(reference, {})[before] = after
+        moves = self._waiting.setdefault(reference, {})
+        if len(moves) < _PORTION or before in moves:
+            moves[before] = after
+        elif after is None:
+            self._backlog(self._deleted, reference).append(before)
+        else:
+            self._context.memory.keep((before, after))  # until the statement ends
+            moves[before] = after
+
+    def _refers(self, reference: Reference, key: bytes, values: Row) -> None:
+        """Note a new reference. It can be checked early: if its parent goes afterwards, that is noted too."""
+        self._unchecked.append((reference, key, values))
+        if len(self._unchecked) > _PORTION // 16:
+            unchecked, self._unchecked = self._unchecked, []
+            found: dict[tuple[Reference, Row], bool] = {}
+            for each, key_of_row, of_row in with_pauses(unchecked):
+                if (each, of_row) not in found:
+                    found[each, of_row] = each.has_parent(self._transaction, of_row)
+                if not found[each, of_row]:
+                    self._backlog(self._doubtful, each).append((key_of_row,))
+
+    def _backlog(self, backlogs: dict[Reference, Backlog], reference: Reference) -> Backlog:
+        if reference not in backlogs:
+            backlogs[reference] = Backlog(self._context.memory)
+        return backlogs[reference]
 
     # --- what follows -------------------------------------------------------------------------------------------------
 
@@ -153,11 +200,14 @@ class Consequences:
             moves = self._waiting.pop(reference)
             deletions: _Moves = {before: after for before, after in moves.items() if after is None}
             updates: _Moves = {before: after for before, after in moves.items() if after is not None}
-            if deletions:
-                self._act(reference, reference.foreign_key.on_delete, deletions)
+            if (more := self._deleted.pop(reference, None)) is not None:
+                self._transaction.notes.need_whole(reference.child.low, FOR_SHARE)
+                self._act(reference, reference.foreign_key.on_delete, chain((deletions,), _portions(more)))
+            elif deletions:
+                self._act(reference, reference.foreign_key.on_delete, (deletions,))
             if updates:
-                self._act(reference, reference.foreign_key.on_update, updates)
-        for reference, moves in self._late:
+                self._act(reference, reference.foreign_key.on_update, (updates,))
+        for reference, moves in ((each, moves) for each, portions in self._late for moves in portions):
             gone: dict[Row, None] = {}
             for before in moves:
                 pause_if_due()
@@ -180,26 +230,37 @@ class Consequences:
             deferral.note(reference.child.table, reference.foreign_key, values)
         return True
 
-    def _act(self, reference: Reference, action: ReferentialAction, moves: _Moves) -> None:
+    def _act(self, reference: Reference, action: ReferentialAction, portions: Iterable[_Moves]) -> None:
         if action is ReferentialAction.NO_ACTION:
-            self._late.append((reference, moves))
+            self._late.append((reference, portions))
             return
-        if action is ReferentialAction.RESTRICT:
-            self._refuse(reference, moves)
-            return
+        for moves in portions:
+            if action is ReferentialAction.RESTRICT:
+                self._refuse(reference, moves)
+                continue
+            table = self._foreign_keys.cascaded[reference.child.table.id]
+            if action is ReferentialAction.CASCADE and None in moves.values() and not table.rows.table.triggers:
+                self._delete_children(reference, moves, table.rows)
+            else:
+                self._change_children(reference, action, moves, table)
+
+    def _delete_children(self, reference: Reference, moves: _Moves, rows: TableRows) -> None:
+        children = Backlog(self._context.memory)
+        for key, row in reference.children(self._transaction, moves):
+            children.append((*row, key))
+        for child in children.drain():
+            rows.remove(self._transaction, _key(child))
+            self.deleted(rows.table.id, child[:-1])
+
+    def _change_children(
+        self, reference: Reference, action: ReferentialAction, moves: _Moves, table: CascadedTable
+    ) -> None:
         children: list[tuple[bytes, Row]] = []
         for item in reference.children(self._transaction, moves):
             self._context.memory.keep([item[1]])  # until the statement ends
             children.append(item)
-        table = self._foreign_keys.cascaded[reference.child.table.id]
         if action is ReferentialAction.CASCADE and None in moves.values():
-            if table.rows.table.triggers:
-                routines.cascade(self._context, self, table, reference, [(*child, None) for child in children])
-                return
-            for key, row in children:
-                pause_if_due()
-                table.rows.remove(self._transaction, key)
-                self.deleted(table.rows.table.id, row)
+            routines.cascade(self._context, self, table, reference, [(*child, None) for child in children])
             return
         changes: list[tuple[bytes, Row, Row]] = []
         for key, row in children:
@@ -212,7 +273,7 @@ class Consequences:
         else:
             self._rewrite(table, changes)
         if action is ReferentialAction.SET_DEFAULT:
-            self._late.append((reference, moves))  # the default can be the old value that was deleted
+            self._late.append((reference, (moves,)))  # the default can be the old value that was deleted
 
     def _new_row(
         self, reference: Reference, action: ReferentialAction, moves: _Moves, table: CascadedTable, row: Row
@@ -273,7 +334,8 @@ class Consequences:
     def _check_references(self) -> None:
         """Check that the new rows which still exist refer to existing rows."""
         known: set[tuple[Reference, Row]] = set()
-        for reference, key in self._unchecked:
+        doubtful = ((each, _key(noted)) for each, backlog in self._doubtful.items() for noted in backlog.drain())
+        for reference, key in chain(doubtful, ((each, key) for each, key, _ in self._unchecked)):
             pause_if_due()
             record = self._transaction.read_again(key)
             values = None if record is None else reference.of_child(reference.child.decode(record))
@@ -281,7 +343,19 @@ class Consequences:
                 continue
             if not reference.has_parent(self._transaction, values) and not self._deferred(reference, [values]):
                 raise nothing_referred_to(reference, values)
+            if len(known) == _PORTION:
+                known.clear()
             known.add((reference, values))
+
+
+def _portions(deleted: Backlog) -> Iterator[_Moves]:
+    values = deleted.drain()
+    while portion := dict.fromkeys(islice(values, _PORTION)):
+        yield portion
+
+
+def _key(noted: Row) -> bytes:
+    return key if isinstance(key := noted[-1], bytes) else unreachable("a noted row ends with its key")
 
 
 def _differs_in_form(reference: Reference, old: Row, new: Row) -> bool:

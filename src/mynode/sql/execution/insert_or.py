@@ -9,6 +9,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.changes import Target, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
@@ -38,7 +39,7 @@ def insert_or(
         transaction = context.transaction
         row_id = rows.row_ids(transaction, microseconds(context.now)) if rows.table.primary_key is None else None
         consequences = None if target.foreign_keys is None else target.foreign_keys.begin(context)
-        touched: set[bytes] = set()
+        touched = KeySet(transaction.writes)
         count = 0
         returned: list[Row] = []
         for batch in source(context):
@@ -48,7 +49,8 @@ def insert_or(
                 present = find(transaction, row)
                 if present is None:
                     key = _insert(rows, transaction, row, row_id and row_id(count + len(written)))
-                    touched.add(key)
+                    if update is not None:
+                        touched.add(key)
                     written.append(row)
                     if consequences is not None:
                         consequences.inserted(rows.table.id, key, row)
@@ -60,7 +62,8 @@ def insert_or(
                     old = rows.read_again(transaction, present)
                     for new in check(update([(*old, *row)], context), context):
                         key = replace_row(rows, transaction, present, new)
-                        touched.update((present, key))
+                        touched.add(present)
+                        touched.add(key)
                         written.append(new)
                         if consequences is not None:
                             consequences.updated(rows.table.id, key, old, new)

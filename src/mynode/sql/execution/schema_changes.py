@@ -339,7 +339,7 @@ def create_index(node: plan.CreateIndex) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         if node.draft is not None:
-            build_index(context.transaction, node.table, node.draft)
+            build_index(context.transaction, node.table, node.draft, online=context.transaction.notes.builds_online)
         return Completion("CREATE INDEX", -1)
 
     return without_rows(run)

@@ -23,12 +23,14 @@ from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.runtime import canonical
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
+from mynode.values.types import Row
 
 if TYPE_CHECKING:
     from mynode.sql.execution.context import Memory
 
 T = TypeVar("T")
 
+_BACKLOG_ROWS: Final = 64
 _LOADED_BLOCKS: Final = 32
 """Enough for the functions of a window, which each read at a few places that move forwards."""
 _PICKLED_NANS: Final = (b"NaN", b"G\x7f\xf8", b"G\xff\xf8")
@@ -183,6 +185,36 @@ class Spool(Sequence[T]):
             if len(self._loaded) > _LOADED_BLOCKS:
                 del self._loaded[next(iter(self._loaded))]
         return items, self._starts[number]
+
+
+class Backlog:
+    """Rows that are noted one by one, for later in the statement. The usual few need no `Spool`."""
+
+    __slots__ = ("_memory", "_rows", "_spool")
+
+    def __init__(self, memory: Memory) -> None:
+        self._memory = memory
+        self._rows: list[Row] = []
+        self._spool: Spool[Row] | None = None
+
+    def __bool__(self) -> bool:
+        return bool(self._rows) or self._spool is not None
+
+    def append(self, row: Row) -> None:
+        """Note a row. Raises the errors of `Spool.add`."""
+        self._rows.append(row)
+        if len(self._rows) == _BACKLOG_ROWS:
+            self._spool = Spool(self._memory) if self._spool is None else self._spool
+            self._spool.add(self._rows)
+            self._rows = []
+
+    def drain(self) -> Iterator[Row]:
+        """The rows so far, in their order and with pauses. It is then empty."""
+        rows, spool, self._rows, self._spool = self._rows, self._spool, [], None
+        for batch in chain(() if spool is None else spool.drain(), (rows,)):
+            for row in batch:
+                pause_if_due()
+                yield row
 
 
 def _unpickled(data: bytes) -> list[Any]:

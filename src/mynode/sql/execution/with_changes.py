@@ -142,5 +142,4 @@ def as_before(source: Batches, key_ordinal: int | None, *, in_merge: bool) -> Ba
 
 
 def _is_unchanged(key: Value, now: Transaction, before: Transaction) -> bool:
-    new, old = now.writes.values, before.writes.values
-    return isinstance(key, bytes) and (key in new) == (key in old) and new.get(key) is old.get(key)
+    return isinstance(key, bytes) and not now.writes.has_written_since(before.writes, key)

@@ -14,6 +14,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import TriggeredDataChangeError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
+from mynode.mvcc.writeset import KeySet
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
@@ -23,6 +24,7 @@ from mynode.sql.execution.foreign_keys import CascadedTable, Consequences, Forei
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import Returning
 from mynode.sql.execution.row_checks import RowCheck, row_check
+from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines.triggers import Firing
 from mynode.values.records import Record
@@ -111,10 +113,13 @@ def change(
     check = (lambda given, _: given) if isinstance(node, plan.Delete) else row_check(node.rules)
 
     def run(context: ExecutionContext) -> Execution:
-        found: list[Row] = []
-        for batch in source(context):
-            context.memory.keep(batch)
-            found += batch
+        found: Spool[Row] = Spool(context.memory)
+        with found:
+            for batch in source(context):
+                found.add(batch if rows is None or event == "INSERT" else _with_records(batch, node, context))
+            return (yield from write(found, context))
+
+    def write(found: Sequence[Row], context: ExecutionContext) -> Execution:
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         if rows is None:
             written = _instead(node, found, Firing(node.table, event, assigned, context))
@@ -145,7 +150,7 @@ def _inserted(
     inserting = Firing(node.table, "INSERT", (), context)
     updating = Firing(node.table, "UPDATE", clause.update.assigned, context) if clause and clause.update else None
     find = clause and conflict_finder(rows, clause.constraints, only_whether=on_conflict is None)
-    touched: set[bytes] = set()
+    touched = KeySet(transaction.writes)
     for proposed in found:
         pause_if_due()
         row = inserting.before(None, proposed)
@@ -163,7 +168,8 @@ def _inserted(
             record = transaction.get(present)
             for new in on_conflict([(*rows.read_again(transaction, present), *row)], context):
                 if (done := writer.change(present, record, new, updating)) is not None:
-                    touched.update((present, done[0]))
+                    touched.add(present)
+                    touched.add(done[0])
                     yield done[1]
 
 
@@ -171,14 +177,23 @@ def _changed(
     node: plan.Update | plan.Delete, found: Sequence[Row], writer: _Writer, context: ExecutionContext
 ) -> Iterator[Row]:
     width, is_update = len(node.table.columns), isinstance(node, plan.Update)
-    keys = [key if isinstance(key := row[width], bytes) else unreachable("it is a key") for row in with_pauses(found)]
-    records = list(map((context.before or context.transaction).read_again, with_pauses(keys)))
     assigned = node.assigned if isinstance(node, plan.Update) else ()
     firing = Firing(node.table, "UPDATE" if is_update else "DELETE", assigned, context)
-    for row, key, record in zip(found, keys, records, strict=True):
+    for row in found:
         pause_if_due()
-        if (done := writer.change(key, record, row[:width] if is_update else None, firing)) is not None:
-            yield done[1] + row[width:]
+        record = row[-1] if isinstance(row[-1], bytes) else None
+        if (done := writer.change(_key(row, width), record, row[:width] if is_update else None, firing)) is not None:
+            yield done[1] + row[width:-1]
+
+
+def _with_records(batch: Sequence[Row], node: plan.ChangePlan, context: ExecutionContext) -> list[Row]:
+    """Each row, and then its record from before the first trigger."""
+    read, width = (context.before or context.transaction).read_again, len(node.table.columns)
+    return [(*row, read(_key(row, width))) for row in with_pauses(batch)]
+
+
+def _key(row: Row, width: int) -> bytes:
+    return key if isinstance(key := row[width], bytes) else unreachable("it is a key")
 
 
 def _instead(node: plan.ChangePlan, found: Sequence[Row], firing: Firing) -> Iterator[Row]:

@@ -278,7 +278,7 @@ class Frame:
                 settings.refresh(self.context)
                 self._simple.clear()
             return Result([column.name for column in prepared.columns], column_types, rows, completion)
-        except IndexTooBigError as error:  # The session would build the index outside of the transaction.
+        except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
         except SqlError as error:
             if error.context is None and not sql.is_expression:

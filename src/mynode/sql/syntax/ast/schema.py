@@ -558,6 +558,7 @@ class CreateIndex(Located):
     position: int
     method: str = "btree"
     nulls_are_equal: bool = False
+    is_concurrent: bool = False
 
 
 class DropIndex(Located):

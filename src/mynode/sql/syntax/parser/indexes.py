@@ -33,7 +33,7 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
 
     The words CREATE INDEX are already taken.
     """
-    cursor.accept("CONCURRENTLY")
+    is_concurrent = bool(cursor.accept("CONCURRENTLY"))
     if_not_exists = cursor.accept_words("IF", "NOT", "EXISTS")
     name = None
     if if_not_exists or cursor.symbol != "ON":
@@ -53,7 +53,7 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
         raise cursor.unsupported("TABLESPACE of an index is")
     where = parse_stored_expression(cursor) if cursor.accept("WHERE") else None
     return ast.CreateIndex(
-        name, unique, if_not_exists, table, columns, included, where, position, method, nulls_are_equal
+        name, unique, if_not_exists, table, columns, included, where, position, method, nulls_are_equal, is_concurrent
     )
 
 

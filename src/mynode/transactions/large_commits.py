@@ -1,0 +1,105 @@
+"""Sends the writes of a transaction that is too large for one entry; `mvcc.overlay` shows the steps.
+
+Nothing leaves the session's node before COMMIT. Then the writes are staged in the order of their keys, so that every
+node fills its tree from left to right, whatever the order of the rows was. One entry is on its way at a time, so other
+transactions wait for at most one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import groupby
+from typing import Final
+
+from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError
+from mynode.base.ids import LogIndex, Version
+from mynode.base.invariant import unreachable
+from mynode.base.limits import (
+    KIB,
+    MAX_READ_SET_BYTES,
+    MAX_STORED_RESULT_BYTES,
+    MAX_TRANSACTION_BYTES,
+    STAGED_ENTRY_BYTES,
+    STAGED_ENTRY_WRITES,
+    UNSTAGED_BYTES,
+    UNSTAGED_WRITES,
+)
+from mynode.machine.commands import FoldCommand, PartCommand, StageCommand, Staged
+from mynode.machine.outcomes import Committed, Outcome
+from mynode.mvcc.chunks import WriteChunk, divided, gathered
+from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
+from mynode.mvcc.overlay import published_key
+from mynode.mvcc.writeset import Write, WriteSet
+from mynode.transactions.effects import OpenView, Steps, open_view, propose_command
+
+_MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
+"""Writes of this size fit into one entry, whatever the transaction has read and returns."""
+_WRITE_BYTES: Final = 10
+"""The most that the encoding adds to a key and its value."""
+_TRIES: Final = 3
+
+
+def needs_staging(writes: WriteSet) -> bool:
+    """Whether applying the writes in one entry would hold up the state machine. Without files, nothing is staged."""
+    is_large = len(writes) > UNSTAGED_WRITES or writes.size_bytes > UNSTAGED_BYTES
+    return writes.spill is not None or (is_large and writes.files is not None and bool(writes.tables()))
+
+
+def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
+    """Stage the rows and index entries. An outcome means that this failed; so does an error."""
+    staging = entries = 0
+    for portion in _portions(writes.chunks(ROWS, COUNTERS) or ()):
+        outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, portion))
+        if not isinstance(outcome, Committed):
+            return outcome
+        staging, entries = staging or outcome.version, entries + 1
+    return Staged(staging, entries, tuple(sorted(set(map(table_of, writes.tables())))))
+
+
+def _portions(chunks: Iterable[WriteChunk]) -> Iterator[tuple[Write, ...]]:
+    """The writes for each entry: up to about twice `limits.STAGED_ENTRY_BYTES`, or a single long one."""
+    pieces = (piece for chunk in chunks for piece in divided(chunk, STAGED_ENTRY_WRITES, STAGED_ENTRY_BYTES))
+    for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > STAGED_ENTRY_BYTES):
+        for keys, values in group if is_long else gathered(group, STAGED_ENTRY_WRITES, STAGED_ENTRY_BYTES):
+            yield tuple(zip(keys, values, strict=True))
+
+
+def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:
+    """A copy of the entry does no harm, and nothing is committed yet. So the outcome is never unknown."""
+    for attempt in range(1, _TRIES + 1):
+        try:
+            return (yield from propose_command(command))
+        except (OutcomeUnknownError, NodeBusyError, NoQuorumError) as error:
+            if attempt == _TRIES:
+                raise NoQuorumError(
+                    f"the writes of the transaction could not be replicated: {error.message}",
+                    hint="It was not committed. Check the nodes with `mynode status`, then run it again.",
+                ) from error
+    unreachable("the last attempt returns or raises")
+
+
+def fold(version: Version) -> Steps[None]:
+    """Fold the transaction that was published at this version, so that no client can pile up overlays.
+
+    It is committed, so whatever ends this early is not an error. The leader's collector then does the rest.
+    """
+    with suppress(MyNodeError):
+        while (yield from open_view(OpenView(version))).tree.get(published_key(version)) is not None:
+            yield from propose_command(FoldCommand())
+
+
+def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcome]:
+    """Propose writes that cannot be staged as `PartCommand`s, unless they fit into the last entry. Returns the parts.
+
+    These are many definitions or notifications, or any writes while some nodes have an older version.
+    """
+    if sum([len(key) + len(value or b"") + _WRITE_BYTES for key, value in writes]) <= _MOST_AT_ONCE_BYTES:
+        return ()
+    parts: list[LogIndex] = []
+    for portion in _portions([([key for key, _ in writes], [value for _, value in writes])]):
+        outcome = yield from propose_command(PartCommand(portion))
+        if not isinstance(outcome, Committed):
+            return outcome
+        parts.append(outcome.version)
+    return tuple(parts)

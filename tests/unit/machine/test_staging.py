@@ -1,0 +1,154 @@
+"""A staged transaction gives the same answers as one that is applied at once, at every step of its fold."""
+
+from random import Random
+
+import pytest
+
+from mynode.machine import staging
+from mynode.machine.commands import (
+    CollectCommand,
+    FoldCommand,
+    StageCommand,
+    Staged,
+    TransactionCommand,
+    encode_command,
+)
+from mynode.machine.machine import Machine
+from mynode.machine.outcomes import Committed, Conflicted, Refused
+from mynode.machine.staging import unpublished
+from mynode.mvcc import keyspace
+from mynode.mvcc.garbage import Collection, Sweep
+from mynode.mvcc.history import historic_view
+from mynode.mvcc.overlay import OverlaidTree
+from mynode.mvcc.readset import ReadSet
+from mynode.raft.messages import Entry, EntryKind
+from tests.support.page_engine import memory_engine
+
+PREFIXES = b"\x02\0\0\0\1", b"\x02\0\0\0\2", b"\x03\0\0\0\1"
+NOTHING = CollectCommand(Collection(0))
+
+
+class Driver:
+    def __init__(self):
+        self.engine = memory_engine()
+        self.machine = Machine(self.engine)
+        self.apply(NOTHING)
+
+    def apply(self, command):
+        index = self.machine.applied_index + 1
+        (outcome,) = self.machine.apply([Entry(1, index, EntryKind.COMMAND, b"", encode_command(command))])
+        return outcome
+
+    def commit(self, writes=(), *, view=None, reads=None, staged=None):
+        index = self.machine.applied_index
+        view = index if view is None else view
+        session = index.to_bytes(16)
+        return self.apply(TransactionCommand(session, 1, index, view, reads or ReadSet(), writes, b"", (), staged))
+
+    def restart(self):
+        self.engine.checkpoint()
+        self.machine = Machine(self.engine)
+
+    def records(self, low=keyspace.ROWS, high=keyspace.COUNTERS, **options):
+        return list(self.machine.view().tree.scan(low, high, **options))
+
+
+@pytest.fixture(autouse=True)
+def small_steps(monkeypatch):
+    monkeypatch.setattr(staging, "STAGED_PART_WRITES", 20)
+    monkeypatch.setattr(staging, "FOLDED_WRITES", 40)
+
+
+def key_of(random):
+    return random.choice(PREFIXES) + b"%03d" % random.randrange(200)
+
+
+def writes_of(random, count):
+    values = (None, b"", b"short", b"long" * 2_000, *[b"%d" % random.randrange(1000)] * 40)
+    return tuple(sorted({key_of(random): random.choice(values) for _ in range(count)}.items()))
+
+
+def stage(driver, writes, beside=None):
+    first = number = 0
+    for number, start in enumerate(range(0, len(writes), 100)):
+        outcome = driver.apply(StageCommand(first, number, writes[start : start + 100]))
+        first = first or outcome.version
+        if beside:
+            beside.apply(NOTHING)
+    return Staged(first, number + 1, ())
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_reads_validation_and_history_agree_with_a_transaction_in_one_entry(seed):
+    random, staged, plain = Random(seed), Driver(), Driver()
+    overlaid_steps = 0
+    for _ in range(70):
+        choice, version = random.random(), plain.machine.applied_index
+        if choice < 0.12:
+            writes = writes_of(random, random.choice((30, 300)))
+            parts = stage(staged, writes, plain)
+            assert staged.commit(staged=parts) == plain.commit(writes)
+        elif choice < 0.55:
+            staged.apply(FoldCommand())
+            plain.apply(NOTHING)
+        elif choice < 0.6:
+            staged.restart()
+        else:
+            low = key_of(random)
+            reads = ReadSet({key_of(random): None}, [(low, low[:-1] + b"9")], {key_of(random): None})
+            writes, view = writes_of(random, 10), random.randint(max(1, version - 8), version)
+            assert staged.commit(writes, view=view, reads=reads) == plain.commit(writes, view=view, reads=reads)
+        own, other = staged.machine.view(), plain.machine.view()
+        overlaid_steps += isinstance(own.tree, OverlaidTree)
+        low, high = sorted((key_of(random), key_of(random)))
+        assert staged.records(low, high, reverse=True) == plain.records(low, high, reverse=True)
+        assert own.newest_in(low, high) == other.newest_in(low, high)
+        assert [own.get(key) for key in (low, high)] == [other.get(key) for key in (low, high)]
+        then = random.randint(1, own.version)
+        assert list(historic_view(own, then).scan(low, high)) == list(historic_view(other, then).scan(low, high))
+    assert overlaid_steps > 10
+    while isinstance(staged.machine.view().tree, OverlaidTree):
+        staged.apply(FoldCommand())
+    staged.machine.check_invariants()
+    assert staged.records() == plain.records()
+    assert staged.records(keyspace.HISTORY, None) == plain.records(keyspace.HISTORY, None)
+    assert staged.records(keyspace.STAGED, keyspace.HISTORY) == []
+
+
+def test_a_copy_of_an_entry_changes_nothing_and_a_missing_one_fails_the_commit():
+    driver, writes = Driver(), writes_of(Random(1), 300)
+    parts = stage(driver, writes)
+    assert isinstance(driver.apply(StageCommand(parts.staging, 1, writes[100:200])), Committed)
+    assert isinstance(driver.apply(StageCommand(parts.staging, parts.entries, writes[:1])), Conflicted)
+    assert isinstance(driver.commit(staged=Staged(parts.staging, parts.entries + 1, ())), Conflicted)
+    assert driver.records() == []
+    version = driver.commit(staged=parts).version
+    assert isinstance(driver.apply(StageCommand(parts.staging, 1, writes[100:200])), Conflicted)
+    assert isinstance(driver.apply(StageCommand(parts.staging, 0, ())), Conflicted)
+    assert isinstance(driver.commit(staged=parts), Conflicted)
+    assert driver.records() == [(key, (version, value)) for key, value in writes]
+
+
+def test_only_rows_and_index_entries_can_be_staged():
+    assert isinstance(Driver().apply(StageCommand(0, 0, ((keyspace.CATALOG + b"t", b""),))), Refused)
+
+
+def test_a_transaction_that_was_given_up_cannot_commit_and_leaves_nothing():
+    driver = Driver()
+    parts = stage(driver, writes_of(Random(1), 300))
+    assert list(unpublished(driver.engine.tree)) == [parts.staging]
+    driver.apply(StageCommand(parts.staging, 0, ()))
+    assert isinstance(driver.commit(staged=parts), Conflicted)
+    for collection in Sweep(lambda: driver.engine.tree, 0).ranges():
+        driver.apply(CollectCommand(collection))
+    assert driver.records(b"", keyspace.MACHINE) + driver.records(keyspace.STAGED, None) == []
+
+
+def test_a_row_that_is_deleted_before_the_fold_stays_deleted():
+    driver, key = Driver(), PREFIXES[0] + b"row"
+    driver.commit(staged=stage(driver, ((key, b"value"),)))
+    deleted = driver.commit(((key, None),)).version
+    driver.apply(CollectCommand(Collection(deleted, tombstones=((keyspace.ROWS, keyspace.MACHINE),))))
+    driver.apply(FoldCommand())
+    assert driver.machine.view().get(key) is None
+    driver.machine.check_invariants()
