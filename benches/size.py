@@ -1,0 +1,167 @@
+"""Ordinary work on a large table, on three nodes with 512 MiB each, beside one PostgreSQL process. For Linux.
+
+    python benches/size.py --rows 1000000 10000000 --postgres postgresql://postgres@127.0.0.1:5432/postgres
+
+Each statement is one transaction. Meanwhile, bystanders at every node read and write another table. Prints a Markdown
+table for each number of rows. Exits with 1 if a result is wrong, or if the nodes held an election.
+"""
+
+# ruff: noqa: T201
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+from urllib.request import urlopen
+
+import psycopg
+from tpch import connected, postgres
+
+from mynode.testing.cluster import free_addresses
+
+WORK: Final = {
+    "COPY": "COPY t FROM STDIN",
+    "ADD PRIMARY KEY": "ALTER TABLE t ADD PRIMARY KEY (id)",
+    "CREATE INDEX in a transaction": "BEGIN; CREATE INDEX ON t (k); COMMIT",
+    "ADD UNIQUE in a transaction": "BEGIN; ALTER TABLE t ADD UNIQUE (u); COMMIT",
+    "UPDATE": "UPDATE t SET amount = amount + 1",
+    "ORDER BY": "SELECT id FROM t ORDER BY note, k OFFSET {rows} - 1",
+    "self join": "SELECT count(*), max(a.note), max(b.note) FROM t a JOIN t b ON a.u - 1 = b.u - 1",
+    "CREATE TABLE AS": "CREATE TABLE copied AS SELECT * FROM t",
+    "change of type": "ALTER TABLE copied ALTER k TYPE BIGINT USING k + 1",
+    "DELETE": "DELETE FROM t",
+}
+CHECKS: Final = {
+    "COPY": "SELECT count(*) = {rows} FROM t",
+    "UPDATE": "SELECT sum(amount) = 2 * {rows} FROM t",
+    "CREATE TABLE AS": "SELECT count(*) = {rows} FROM copied",
+    "DELETE": "SELECT count(*) = 0 FROM t",
+}
+Connection = psycopg.Connection[Any]
+
+
+def cpu_s(pids: Sequence[int]) -> float:
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
+
+
+def take_peak_mib(pid: int) -> int:
+    """The most memory that the process has had since the last call."""
+    status = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+    return int(status["VmHWM"].split()[0]) // 1024
+
+
+def perform(connection: Connection, name: str, rows: int, width: int) -> None:
+    if name != "COPY":
+        connection.execute(WORK[name].format(rows=rows))
+        return
+    with connection.cursor().copy(WORK[name]) as copy:
+        for start in range(0, rows, 1_000):
+            numbers = [(number, number * 2_654_435_761 % 2**31) for number in range(start, min(start + 1_000, rows))]
+            copy.write("".join(f"{id_}\t{mixed % 1000}\t{mixed}\t1\t{mixed:0{width}}\n" for id_, mixed in numbers))
+
+
+@contextmanager
+def bystanders(urls: Sequence[str]) -> Iterator[list[float]]:
+    """Yields a list that gets the duration of each of their statements."""
+    waits, done = [0.0], threading.Event()
+
+    def stand_by(number: int, url: str) -> None:
+        with connected(url) as connection:
+            while not done.wait(0.1):
+                for sql in ("SELECT v FROM other WHERE id = %s", "UPDATE other SET v = v + 1 WHERE id = %s"):
+                    began = time.monotonic()
+                    connection.execute(sql, (number,))
+                    waits.append(time.monotonic() - began)
+
+    with ThreadPoolExecutor(len(urls)) as pool:
+        running = [pool.submit(stand_by, *each) for each in enumerate(urls)]
+        try:
+            yield waits
+        finally:
+            done.set()
+        for each in running:
+            each.result()
+
+
+@contextmanager
+def nodes(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
+    """Yields the ports and the process ids."""
+    with ExitStack() as stack:
+        directory, port = stack.enter_context(TemporaryDirectory()), free_addresses(1)[0].port
+        command = ["cluster", f"--nodes={options.nodes}", f"--base-port={port}", f"--data-dir={directory}"]
+        environment = os.environ | {"MYNODE_MAX_MEMORY": "512MiB", "MYNODE_LOG_LEVEL": "warning"}
+        launcher = stack.enter_context(
+            subprocess.Popen([sys.executable, "-m", "mynode", *command], env=environment, stdout=sys.stderr)
+        )
+        stack.callback(launcher.terminate)
+        ports = list(range(port, port + options.nodes))
+        for each in ports:
+            with connected(url_of(each)) as connection:
+                connection.execute("SELECT 1")
+        children = Path(f"/proc/{launcher.pid}/task").glob("*/children")
+        yield ports, [int(child) for path in children for child in path.read_text().split()]
+
+
+def url_of(port: int) -> str:
+    return f"postgresql://mynode@127.0.0.1:{port}/mynode"
+
+
+def term(port: int) -> int:
+    with urlopen(f"http://127.0.0.1:{port}/status") as response:
+        return int(json.load(response)["term"])
+
+
+def measure(rows: int, options: argparse.Namespace) -> bool:
+    with ExitStack() as stack:
+        ports, pids = stack.enter_context(nodes(options))
+        own = stack.enter_context(connected(url_of(ports[0])))
+        other = stack.enter_context(postgres(options.postgres)) if options.postgres else None
+        for connection in [own] + ([other.connection] if other else []):
+            connection.execute("CREATE TABLE t (id INT NOT NULL, k INT, u INT, amount NUMERIC(10, 2), note TEXT)")
+            connection.execute(f"SET default_transaction_isolation = '{options.isolation}'")
+        own.execute("CREATE TABLE other (id INT PRIMARY KEY, v INT); INSERT INTO other SELECT generate_series(0, 8), 0")
+        first_term, is_right = term(ports[0]), True
+        print(f"\n| {rows:,} rows | seconds | CPU of all nodes | PostgreSQL's CPU | peak MiB | longest wait, ms |")
+        print("|---|--:|--:|--:|--:|--:|")
+        for name in options.work:
+            list(map(take_peak_mib, pids))
+            with bystanders(list(map(url_of, ports))) as waits:
+                began_s, before_s = time.monotonic(), cpu_s(pids)
+                perform(own, name, rows, options.width)
+                took_s, used_s = time.monotonic() - began_s, cpu_s(pids) - before_s
+            peak = max(map(take_peak_mib, pids))
+            theirs = (
+                ""
+                if other is None
+                else f"{other.measure(partial(perform, name=name, rows=rows, width=options.width))[0]:.1f}"
+            )
+            print(f"| {name} | {took_s:.1f} | {used_s:.1f} | {theirs} | {peak} | {1000 * max(waits):.0f} |", flush=True)
+            if name in CHECKS and own.execute(CHECKS[name].format(rows=rows)).fetchone() != (True,):
+                print(f"wrong result after {name}")
+                is_right = False
+        print(f"\nelections: {(elections := term(ports[0]) - first_term)}")
+        return is_right and not elections
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rows", type=int, nargs="+", default=[1_000_000])
+    parser.add_argument("--width", type=int, default=80, help="characters in each row's text")
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--isolation", default="read committed")
+    parser.add_argument("--work", nargs="+", choices=WORK, default=list(WORK), help="later steps need earlier ones")
+    parser.add_argument("--postgres", help="the URL of a server on this machine")
+    arguments = parser.parse_args()
+    sys.exit(not all([measure(rows, arguments) for rows in arguments.rows]))  # noqa: C419
