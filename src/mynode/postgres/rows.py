@@ -6,13 +6,13 @@ each byte (Latin-1), because numbers, dates and ASCII texts need no conversion t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import date
 from decimal import Decimal
 from functools import lru_cache
-from itertools import chain
+from itertools import repeat
+from operator import add, countOf
 from struct import Struct
-from types import NoneType
 from typing import Any, Final
 
 from mynode.postgres.formats import Encode, text_of
@@ -36,12 +36,8 @@ class _Lengths(dict[int, str]):
 
 
 _length: Final = _Lengths().__getitem__
-_PLAIN: Final[Mapping[type, Callable[[Any], str]]] = {
-    int: repr,
-    Decimal: str,
-    date: lru_cache(4_096)(date.isoformat),
-}
-"""Faster than `text_of`, and the same, unless a `Decimal` gets an exponent."""
+_date: Final = lru_cache(4_096)(date.isoformat)
+_PLAIN: Final = frozenset((int, str, Decimal, date))
 
 
 def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
@@ -64,31 +60,45 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
 
 
 def _by_column(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
-    pieces: list[Iterable[str]] = []
-    sizes: list[Sequence[int]] = []
-    for encode, values in zip(encoders, zip(*rows, strict=True), strict=True):
-        kinds = set(map(type, values))
-        if NoneType in kinds:
-            present = iter(_encoded(encode, [value for value in values if value is not None], kinds - {NoneType}))
-            texts: Sequence[str] = ["" if value is None else next(present) for value in values]
-            sizes.append(list(map(len, texts)))
-            lengths = [-1 if value is None else size for value, size in zip(values, sizes[-1], strict=True)]
+    count, step = len(encoders), 1 + 2 * len(encoders)
+    pieces = [""] * (step * len(rows))
+    totals: Iterable[int] = repeat(4 * count + 6)
+    for at, encode, values in zip(range(1, step, 2), encoders, zip(*rows, strict=True), strict=True):
+        texts = _plain(encode, values)
+        if texts is not None:
+            sizes = lengths = list(map(len, texts))
         else:
-            texts = _encoded(encode, values, kinds)
-            sizes.append(lengths := list(map(len, texts)))
-        pieces += map(_length, lengths), texts
-    totals, count = list(map(sum, zip(*sizes, strict=True))), len(encoders)
-    heads = {total: _HEAD(b"D", total + 4 * count + 6, count).decode("latin-1") for total in set(totals)}
-    return "".join(chain.from_iterable(zip(map(heads.__getitem__, totals), *pieces, strict=True))).encode("latin-1")
+            found = column_texts(encode, values)
+            texts = [text or "" for text in found]
+            sizes, lengths = list(map(len, texts)), [-1 if text is None else len(text) for text in found]
+        is_even = lengths.count(lengths[0]) == len(lengths)
+        pieces[at::step] = [_length(lengths[0])] * len(rows) if is_even else map(_length, lengths)
+        pieces[at + 1 :: step] = texts
+        totals = map(add, totals, sizes)
+    totals = list(totals)
+    heads = {total: _HEAD(b"D", total, count).decode("latin-1") for total in set(totals)}
+    pieces[::step] = map(heads.__getitem__, totals)
+    return "".join(pieces).encode("latin-1")
 
 
-def _encoded(encode: Encode, values: Sequence[Any], kinds: set[type]) -> Sequence[str]:
-    if encode is text_of and len(kinds) == 1:
-        (kind,) = kinds
-        if kind is str and all(map(str.isascii, values)):
-            return values
-        if kind in _PLAIN:
-            texts = list(map(_PLAIN[kind], values))
-            if kind is not Decimal or "E" not in "".join(texts):
-                return texts
-    return [encode(value).decode("latin-1") for value in values]
+def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:
+    """The encoded values, with a character for each byte. None stays None."""
+    present = [value for value in values if value is not None]
+    texts = (present and _plain(encode, present)) or [encode(value).decode("latin-1") for value in present]
+    if len(present) == len(values):
+        return texts
+    each = iter(texts)
+    return [None if value is None else next(each) for value in values]
+
+
+def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
+    """Like `column_texts`; None unless all values are of the same simple kind, and in the text format."""
+    kind = type(values[0])
+    if encode is not text_of or kind not in _PLAIN or countOf(map(type, values), kind) != len(values):
+        return None
+    if kind is str:
+        return values if "".join(values).isascii() else None
+    if kind is int:
+        return ("%d " * len(values) % tuple(values)).split()
+    texts = list(map(str if kind is Decimal else _date, values))
+    return None if "E" in "".join(texts) else texts  # SQL writes no exponents.
