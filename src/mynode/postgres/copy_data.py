@@ -15,6 +15,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
+from itertools import repeat
+from operator import countOf
 from struct import Struct
 from typing import Final, NoReturn, TypeAlias
 
@@ -130,6 +132,34 @@ class TextReader:
     def end(self) -> None:
         """All data has arrived. What is left is the last line, even without a line end."""
         self._is_at_end = True
+
+    def plain_rows(self) -> list[Fields]:
+        """All complete rows at once, if each is a valid line without quotes and escapes. Otherwise `rows` has them."""
+        options, count = self._options, len(self._columns)
+        is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
+        end = self._data.rfind(b"\n", self._searched) if self._line_end == "\n" and is_simple else -1
+        if end < 0:
+            return []
+        try:
+            text = self._data[:end].decode(options.encoding)
+        except UnicodeDecodeError:
+            return []
+        lines = text.split("\n")
+        if (
+            "\r" in text
+            or "\\." in lines
+            or countOf(map(str.count, lines, repeat(options.delimiter)), count - 1) < len(lines)
+        ):
+            return []
+        fields: Sequence[str | None] = options.delimiter.join(lines).split(options.delimiter)
+        nulls = fields.count(options.null)
+        if options.quote in text if self._is_csv else text.count("\\") > (nulls if options.null == "\\N" else 0):
+            return []
+        if nulls:
+            fields = [None if field == options.null else field for field in fields]
+        del self._data[: end + 1]
+        self.line, self._searched = self.line + len(lines), 0
+        return list(zip(*[iter(fields)] * count, strict=True))
 
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError` or `CharacterNotInRepertoireError`."""
@@ -496,6 +526,18 @@ class CopyWriter:
             raise UntranslatableCharacterError(
                 f'character "{error.object[error.start]}" has no equivalent in the encoding of this COPY'
             ) from None
+
+    def plain_rows(self, columns: Sequence[Sequence[str | None]]) -> list[str] | None:
+        """The data of many rows, unless a value needs quotes or escapes. Each character stands for a byte."""
+        if self._is_binary or self._always_quoted or self._options.encoding != "utf-8" or not columns:
+            return None
+        null, filled = self._null.decode("latin-1"), []
+        for texts in columns:
+            if self._special.search("".join(filter(None, texts)).encode("latin-1")) or null in texts or "\\." in texts:
+                return None
+            filled.append([null if text is None else text for text in texts])
+        delimiter = self._delimiter.decode("latin-1")
+        return [f"{delimiter.join(row)}\n" for row in zip(*filled, strict=True)]
 
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:

@@ -1,6 +1,6 @@
 """Runs COPY: the client's data becomes INSERTs with many rows each, and the rows of a query become data.
 
-    client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 1,000 rows at a time ─► the session
+    client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 1,024 rows at a time ─► the session
 
 All rows of a COPY FROM are one transaction: the client's, or one of their own. But if `copy_from_atomic_enabled` is
 off, each INSERT is committed at once. The node reports how many rows of an INSERT succeeded. So an error belongs to the
@@ -10,21 +10,22 @@ next row, whose line is known.
 from __future__ import annotations
 
 import re
-from collections import deque
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError, QueryCanceledError
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
-from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
-from mynode.postgres.exchange import Exchange
+from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
+from mynode.postgres.exchange import RECEIVE_BYTES, Exchange
 from mynode.postgres.formats import decoder, shape
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
+from mynode.postgres.rows import column_texts, copy_data
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
@@ -32,7 +33,7 @@ from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.types import Category
 
-ROWS_AT_ONCE: Final = 1_000
+ROWS_AT_ONCE: Final = 1_024
 _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
 _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
@@ -97,7 +98,10 @@ class Copying:
                 if first and not is_binary:
                     out.replies += replies.copy_data(first)
                     first = b""
-            for row in reply.rows:
+            by_column = list(map(column_texts, encoders, zip(*reply.rows, strict=True))) if not is_binary else []
+            if (lines := writer.plain_rows(by_column)) is not None:
+                out.replies += copy_data(lines)
+            for row in reply.rows if lines is None else ():
                 values = [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
                 out.replies += replies.copy_data(first + writer.row(values))
                 first = b""
@@ -148,7 +152,7 @@ class Copying:
             request = await self._exchange.next_request()
             match request:
                 case CopyData(data):
-                    return data
+                    return b"".join([data, *self._exchange.more_copy_data()])  # Some clients send each line alone.
                 case CopyDone():
                     return None
                 case CopyFail(reason):
@@ -176,7 +180,9 @@ class _Insert:
         self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
         self._sql = insert_of(copy, columns)
-        self._waiting: deque[tuple[Row, int]] = deque()
+        self._waiting: list[Row] = []
+        self._lines: list[int] = []
+        """The line on which each of them ends."""
         self._waiting_bytes = 0
         self._count = 0
 
@@ -189,8 +195,18 @@ class _Insert:
 
     async def take(self, data: bytes) -> None:
         """Take the next piece of data. Raises `StatementFailed` with the number of the line."""
-        self._reader.feed(data)
-        await self._take_rows()
+        for start in range(0, len(data), RECEIVE_BYTES):
+            self._reader.feed(data[start : start + RECEIVE_BYTES])
+            if isinstance(self._reader, TextReader) and (rows := self._reader.plain_rows()):
+                self._waiting += rows
+                self._lines += range(self._reader.line - len(rows) + 1, self._reader.line + 1)
+                self._waiting_bytes += sum(map(len, filter(None, chain.from_iterable(rows))))
+                while self._is_full():
+                    await self._insert()
+            await self._take_rows()
+
+    def _is_full(self) -> bool:
+        return len(self._waiting) >= ROWS_AT_ONCE or self._waiting_bytes >= MAX_APPEND_BYTES
 
     async def end(self) -> int:
         """All data has arrived. Returns the number of rows."""
@@ -203,9 +219,10 @@ class _Insert:
     async def _take_rows(self) -> None:
         try:
             for fields in self._reader.rows():
-                self._waiting.append((self._values(fields), self._reader.line))
+                self._waiting.append(self._values(fields))
+                self._lines.append(self._reader.line)
                 self._waiting_bytes += sum([len(field) for field in fields if field is not None])
-                if len(self._waiting) >= ROWS_AT_ONCE or self._waiting_bytes >= MAX_APPEND_BYTES:
+                if self._is_full():
                     await self._insert()
         except SqlError as error:
             while self._waiting:  # If an earlier line also has an error, report that error instead.
@@ -224,20 +241,18 @@ class _Insert:
 
     async def _insert(self) -> None:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
-        first, *others = [row for row, _ in self._waiting]
-        self._session.start(self._sql, first, more=tuple(others))
+        self._session.start(self._sql, self._waiting[0], more=tuple(self._waiting[1:ROWS_AT_ONCE]))
         try:
             while (completion := (await self._session.next_reply()).completion) is None:
                 pass
         except StatementFailed as failed:
-            row, line = self._waiting[0]
+            row, line = self._waiting[0], self._lines[0]
             fault = field_at_fault(self._columns, row, failed.error.message)
             column = (
                 "" if fault is None else f', column {self._columns[fault].name}: "{str(row[fault])[:_LONGEST_SHOWN]}"'
             )
             raise self._failed(failed.error, line, column) from None
-        for _ in range(completion.runs):
-            self._waiting.popleft()
+        del self._waiting[: completion.runs], self._lines[: completion.runs]
         self._count += completion.rows_affected
         self._waiting_bytes = 0
 

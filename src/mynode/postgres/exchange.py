@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Final, Protocol
 
@@ -11,7 +11,7 @@ import trio
 
 from mynode.base.errors import ShuttingDownError
 from mynode.postgres.kept_memory import Share
-from mynode.postgres.requests import Close, Flush, Request, RequestReader, Sync
+from mynode.postgres.requests import Close, CopyData, Flush, Request, RequestReader, Sync
 
 RECEIVE_BYTES: Final = 64 * 1024
 SEND_BYTES: Final = 64 * 1024
@@ -143,6 +143,12 @@ class Exchange:
         self._reader.feed(data)
         self._requests.extend(islice(self._reader.requests(), READ_AT_ONCE))
         self.share.incomplete_bytes = self._reader.waiting_bytes
+
+    def more_copy_data(self) -> Iterator[bytes]:
+        """Take the pieces of data that follow, as far as they have arrived."""
+        while self._requests and isinstance(request := self._requests[0], CopyData):
+            self._requests.popleft()
+            yield request.data
 
     def peek(self) -> Request | None:
         """The next request, if it has already arrived."""

@@ -81,6 +81,11 @@ def _by_column(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
     return "".join(pieces).encode("latin-1")
 
 
+def copy_data(pieces: Sequence[str]) -> bytes:
+    """A `d` message for each piece, whose characters are bytes."""
+    return "".join([f"d{_length(len(piece) + 4)}{piece}" for piece in pieces]).encode("latin-1")
+
+
 def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:
     """The encoded values, with a character for each byte. None stays None."""
     present = [value for value in values if value is not None]

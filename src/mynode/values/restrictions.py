@@ -42,15 +42,9 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
         change = restriction(target.element, explicit=explicit)
         return change and partial(change_elements, change=change)
     if target.base is NUMERIC:
-        precision, scale = target.modifiers
-        return partial(restricted_numeric, precision=precision, scale=scale)
+        return _numeric_restriction(*target.modifiers)
     if target.base in TEXTS:
-        return partial(
-            _cut if explicit else _text,
-            length=target.modifiers[0],
-            pads=target.base is BPCHAR,
-            label=target.name,
-        )
+        return _text_restriction(_cut if explicit else _text, target)
     if target.base is INTERVAL:
         fields, digits = target.modifiers
         return partial(restricted_interval, fields=fields, digits=digits)
@@ -68,6 +62,26 @@ def stored_as(value: Value, source: SqlType, target: SqlType) -> Value:
     restrict = restriction(target, explicit=False)
     converted = value if cast is None else cast.convert(value)
     return converted if restrict is None else restrict(converted)
+
+
+def _numeric_restriction(precision: int, scale: int) -> Restrict:
+    has_scale = Decimal((0, (1,), -scale)).same_quantum
+
+    def restrict(value: Decimal) -> Decimal:
+        fits = scale >= 0 and has_scale(value) and value.adjusted() < precision - scale
+        return value if fits else restricted_numeric(value, precision, scale)
+
+    return restrict
+
+
+def _text_restriction(shorten: Callable[[str, int, bool, str], str], target: SqlType) -> Restrict:
+    length, pads = target.modifiers[0], target.base is BPCHAR
+
+    def restrict(value: str) -> str:
+        fits = len(value) <= length and not (pads and value.endswith(" "))
+        return value if fits else shorten(value, length, pads, target.name)
+
+    return restrict
 
 
 def restricted_numeric(value: Decimal, precision: int, scale: int) -> Decimal:

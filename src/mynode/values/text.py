@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 import uuid
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     InvalidTextRepresentationError,
@@ -62,6 +63,7 @@ from mynode.values.types import (
     TIMESTAMPTZ,
     TIMETZ,
     UUID,
+    VARCHAR,
     VECTORS,
     Category,
     ObjectId,
@@ -86,6 +88,16 @@ _MAX_INTEGER_DIGITS: Final = 4_000
 """Python refuses to convert longer digit strings. None of them fits 64 bits, unless it begins with zeros."""
 _SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 """A number with so many digits fits the type."""
+_DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
+_FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
+_USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Value]]]] = {
+    **{type_: (f"-?[0-9]{{1,{digits}}}+", int) for type_, digits in _SURE_CHARS.items()},
+    NUMERIC: (_FIXED_POINT, Decimal),
+    FLOAT: (_FIXED_POINT, float),
+    DATE: (_DAY, date.fromisoformat),
+    TIMESTAMP: (_DAY + r" [0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?", datetime.fromisoformat),
+}
+"""Patterns of texts that Python's own functions read as SQL does, or reject."""
 _SHORTEST_FIXED_EXPONENT: Final = -4
 _FLOAT_DIGITS: Final = 15
 _REAL_DIGITS: Final = 6
@@ -147,18 +159,32 @@ def text_parser(target: SqlType) -> Callable[[str], Value]:
     return parse
 
 
-def parse_texts(texts: Iterable[str | None], target: SqlType) -> list[Value]:
-    """`parse_text` for each text; None stays None. This is faster, mostly for integers."""
-    if target in (INTEGER, BIGINT):
-        return [
-            int(text) if text and len(text) < 10 and text.isascii() and text.isdecimal() else _parse(text, target)
-            for text in texts
-        ]
-    return [_parse(text, target) for text in texts]
+def parse_texts(texts: Sequence[str | None], target: SqlType) -> list[Value]:
+    """`parse_text` for each text; None stays None. This is many times faster if all texts have the usual form."""
+    present = [text for text in texts if text is not None]
+    values = _parse_usual(present, target)
+    if values is None:
+        values = [parse_text(text, target) for text in with_pauses(present)]
+    if len(values) == len(texts):
+        return values
+    each = iter(values)
+    return [None if text is None else next(each) for text in texts]
 
 
-def _parse(text: str | None, target: SqlType) -> Value:
-    return None if text is None else parse_text(text, target)
+def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
+    if target not in _USUAL_FORMS and target not in (TEXT, VARCHAR):
+        return None
+    joined = "\0".join([*texts, ""])
+    if joined.count("\0") != len(texts):
+        return None
+    try:
+        if target not in _USUAL_FORMS:
+            joined.encode()
+            return [*texts]
+        form, convert = _USUAL_FORMS[target]
+        return list(map(convert, texts)) if re.fullmatch(f"(?:{form}\0)*+", joined) else None
+    except ValueError:  # `parse_text` knows what is wrong.
+        return None
 
 
 def format_text(value: Value) -> str:

@@ -28,6 +28,7 @@ def read(reader: TextReader | BinaryReader, *pieces: bytes) -> list[Fields]:
     found: list[Fields] = []
     for piece in pieces:
         reader.feed(piece)
+        found += reader.plain_rows() if isinstance(reader, TextReader) else ()
         found += reader.rows()
     reader.end()
     return [*found, *reader.rows()]
@@ -137,3 +138,25 @@ def test_broken_binary_data_is_refused(data: bytes) -> None:
 def test_force_quote_leaves_the_header_alone() -> None:
     writer = CopyWriter(parse("COPY t TO STDOUT (FORMAT csv, HEADER, FORCE_QUOTE *)").options, ["a", "b"])
     assert writer.first + writer.row([b"1", None]) == b'a,b\n"1",\n'
+
+
+@pytest.mark.parametrize("text", ["", "CSV", "CSV NULL 'N' FORCE NOT NULL a", "NULL ''"])
+def test_plain_rows_are_read_like_other_rows(text: str) -> None:
+    def outcome(*pieces: bytes) -> object:
+        reader = reader_for(options(text), COLUMNS)
+        try:
+            return read(reader, *pieces), reader.line
+        except (BadCopyFileFormatError, CharacterNotInRepertoireError) as error:
+            return error.message, reader.line
+
+    for line in (b"a,", b"N,N", b"\\N,\\N", b"a\\N,b", b'"a",""', b"a", b"a,b,c", b"\\.", b"a,b\r", b"a,\xff", b"a,\\"):
+        first, rest = (each.replace(b",", options(text).delimiter.encode()) for each in (b"x,y\n", line + b"\nv,w\n"))
+        assert outcome(first, rest) == outcome(first + rest)
+
+
+@pytest.mark.parametrize("text", ["", "CSV", "CSV NULL 'N'"])
+def test_plain_rows_are_written_like_other_rows(text: str) -> None:
+    writer = CopyWriter(options(text), COLUMNS)
+    assert writer.plain_rows([["a"], [None]]) == [writer.row([b"a", None]).decode()]
+    for value in ("", "N", "a,b", "a\tb", '"', "\\N", "\n"):
+        assert writer.plain_rows([[value], ["b"]]) in (None, [writer.row([value.encode(), b"b"]).decode()])

@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
+
 import pytest
 
-from mynode.base.sql_errors import CharacterNotInRepertoireError, InvalidTextRepresentationError, NumericOutOfRangeError
-from mynode.values.text import check_text, format_float, parse_text
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, OID, REAL, SMALLINT, SqlType
+from mynode.base.sql_errors import (
+    CharacterNotInRepertoireError,
+    InvalidTextRepresentationError,
+    NumericOutOfRangeError,
+    SqlError,
+)
+from mynode.values.text import check_text, format_float, parse_text, parse_texts
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, OID, REAL, SMALLINT, SqlType, type_from_text
 
 
 @pytest.mark.parametrize(
@@ -95,3 +103,21 @@ def test_text_that_cannot_be_stored(text: str) -> None:
 )
 def test_floats_look_as_in_postgresql(value: float, text: str) -> None:
     assert format_float(value) == text
+
+
+@pytest.mark.parametrize("name", ["smallint", "integer", "bigint", "numeric", "float8", "date", "timestamp", "text"])
+def test_many_texts_are_read_like_single_ones(name: str) -> None:
+    def outcome(parse: Callable[[], object]) -> str:
+        try:
+            return repr(parse())
+        except SqlError as error:
+            return error.message
+
+    type_ = type_from_text(name)
+    assert type_ is not None
+    for text in (
+        *("", "7", "-0", "-0.00", "-0.50", "007.10", "1_0", "32768", "9" * 19, "1\x002", "\u0661", "\ud800", "1."),
+        *("2020-02-29", "2021-02-29", "0000-01-01", "2020-01-01 24:00:00", "2020-01-01 01:02:03.45"),
+    ):
+        single = outcome(lambda text=text: [None, parse_text(text, type_)])
+        assert outcome(partial(parse_texts, [None, text], type_)) == single

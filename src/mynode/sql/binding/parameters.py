@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import call
 from typing import Final, TypeAlias
 
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
 from mynode.relation.catalog import Catalog
 from mynode.sql.plan.expressions import Expression
@@ -144,9 +143,7 @@ def are_texts(value_types: Iterable[type]) -> bool:
 
 def from_texts(types: Sequence[SqlType], rows: Sequence[Row]) -> list[Row]:
     """Convert many rows of texts and NULLs. This is faster than a `converter`, and raises the same errors."""
-    columns = [
-        parse_texts(with_pauses(texts), type_) for type_, texts in zip(types, zip(*rows, strict=True), strict=True)
-    ]
+    columns = [parse_texts(texts, type_) for type_, texts in zip(types, zip(*rows, strict=True), strict=True)]
     return list(zip(*columns, strict=True)) if types else [()] * len(rows)
 
 
