@@ -392,6 +392,7 @@ class Node:
             address=self._links.agreed_address(self._identity.node_id),
             heartbeat_ticks=timing.heartbeat_ticks,
             election_ticks=timing.election_ticks,
+            follower_patience_ticks=timing.follower_patience_ticks,
             first_election_ticks=timing.heartbeat_ticks + 1,
             promise_ms=timing.promise_ms if ever_uses_leases(files.disk, uses_them_now=timing.lease_reads) else 0,
             lease_reads=timing.lease_reads,
@@ -472,7 +473,7 @@ class Node:
             nursery.start_soon(self._make_sweeper().run)
             nursery.start_soon(self._make_analyzer().run)
             nursery.start_soon(self._links.run)
-            nursery.start_soon(self._alarms.run)
+            nursery.start_soon(self._alarms.run, self._surroundings.sleep)
 
     @property
     def troubles(self) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ import trio
 from mynode.actors.log_store import RunBlocking, in_thread
 from mynode.actors.plumbing.ports import PeerTransport
 from mynode.base.frozen import Frozen
-from mynode.base.limits import ELECTION_TICKS, HEARTBEAT_TICKS, TICK_MS
+from mynode.base.limits import ELECTION_TICKS, FOLLOWER_PATIENCE_TICKS, HEARTBEAT_TICKS, TICK_MS
 from mynode.base.measures import Measures
 from mynode.base.process.memory import ProcessMemory
 
@@ -29,6 +29,7 @@ class Timing(Frozen):
     heartbeat_ticks: int = HEARTBEAT_TICKS
     election_ticks: int = ELECTION_TICKS
     lease_reads: bool = False
+    follower_patience_ticks: int = FOLLOWER_PATIENCE_TICKS
 
     @property
     def promise_ms(self) -> int:

@@ -11,7 +11,7 @@ short statement. Here, one timer waits for the earliest deadline, and is not tol
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from math import inf
 
 import trio
@@ -41,11 +41,13 @@ class Alarms:
             if self._deadlines.pop(ring, None) is not None:  # An earlier alarm may have cleared this one.
                 ring()
 
-    async def run(self) -> None:
-        """Run the timer until it is cancelled."""
+    async def run(self, sleep: Callable[[float], Awaitable[None]] | None = None) -> None:
+        """Run the timer until it is cancelled. A simulated node's `sleep` holds the alarms back while it is paused."""
         while True:
             with self._timer:
                 await trio.sleep_forever()
+            if sleep is not None:
+                await sleep(0)
             self.ring_until(trio.current_time())
             self._earliest = min(self._deadlines.values(), default=inf)
             self._timer = trio.CancelScope(deadline=self._earliest)

@@ -32,7 +32,7 @@ from mynode.base.errors import (
 )
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId
-from mynode.base.limits import CHECKPOINT_ENTRIES, MAX_CLOCK_DRIFT_PERCENT, SEGMENT_BYTES
+from mynode.base.limits import CHECKPOINT_ENTRIES, FOLLOWER_PATIENCE_TICKS, MAX_CLOCK_DRIFT_PERCENT, SEGMENT_BYTES
 from mynode.base.process.memory import ProcessMemory
 from mynode.client.transport import Transport
 from mynode.node import Node, NodeFiles, Surroundings, Timing
@@ -307,10 +307,12 @@ class InProcessCluster:
         segment_bytes: int = SEGMENT_BYTES,
         timeouts: Timeouts = DEFAULT_TIMEOUTS,
         lease_reads: bool = False,
+        follower_patience_ticks: int = FOLLOWER_PATIENCE_TICKS,
         memory: ProcessMemory | None = None,
         max_memory_bytes: int = maxsize,
     ) -> None:
         self.lease_reads = lease_reads
+        self._follower_patience_ticks = follower_patience_ticks
         self.network = MemoryNetwork()
         self.muted: set[NodeId] = set()
         self.lost_control_share = 0.0
@@ -427,7 +429,7 @@ class InProcessCluster:
             NodeIdentity("test", node_id),
             self._members if node_id in self._members else {},
             files,
-            timing=Timing(lease_reads=self.lease_reads),
+            timing=Timing(lease_reads=self.lease_reads, follower_patience_ticks=self._follower_patience_ticks),
             surroundings=surroundings,
             checkpoint_entries=self._checkpoint_entries,
             timeouts=self._timeouts,

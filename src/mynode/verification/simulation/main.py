@@ -48,6 +48,7 @@ from mynode.verification.simulation.nemesis import Nemesis
 from mynode.verification.simulation.recording import Recorder
 from mynode.verification.simulation.registers import Registers, describe
 from mynode.verification.workloads.clients import Clients, choose_workloads
+from mynode.verification.workloads.pauses import Pauses
 
 SIZES: Final = (3, 5)
 WORKERS: Final = 1
@@ -58,6 +59,8 @@ DISK_DELAYS_S: Final = (0, 0, LATENCY_S, 8 * LATENCY_S)
 LOST_CONTROL_SHARES: Final = (0.3, 0)
 """A session whose end is not announced keeps its locks, so some runs must do without that."""
 HANG_UP_SHARES: Final = (0.05, 0)
+FOLLOWER_PATIENCE_TICKS: Final = 40
+"""Far fewer than in production, so that a node needs a snapshot after a fault of a few seconds."""
 OPERATION_TIMEOUT_S: Final = 6.0
 HEAL_TIMEOUT_S: Final = 60.0
 CALLS_PER_TURN: Final = 5
@@ -189,6 +192,7 @@ class _Simulation:
         self._ledger = Ledger()
         self._contradictions: list[str] = []
         self._clients: Clients
+        self._pauses = Pauses()
         self._tell = say
         self._recorder = recorder
 
@@ -206,6 +210,7 @@ class _Simulation:
                 checkpoint_entries=40,
                 segment_bytes=4_096,
                 lease_reads=self._lease_reads,
+                follower_patience_ticks=FOLLOWER_PATIENCE_TICKS,
             )
             cluster.network.recorder = self._recorder
             await cluster.start_all()
@@ -213,7 +218,7 @@ class _Simulation:
                 clock.disk_delay_s = self._random.choice(DISK_DELAYS_S)
             nursery.start_soon(self._tell_leaders, cluster)
             await cluster.leader()
-            nemesis = Nemesis(cluster, self._random, nursery, self._say)
+            nemesis = Nemesis(cluster, self._random, nursery, self._say, self._pauses)
             with trio.fail_after((4 + steps) * HEAL_TIMEOUT_S):
                 await self._work(cluster, nemesis, steps)
             with trio.move_on_after(HEAL_TIMEOUT_S) as limit:
@@ -233,6 +238,7 @@ class _Simulation:
             clients = self._clients = Clients(
                 client, cluster.connect_postgres, random, choose_workloads(focus.workloads), is_calm=focus.is_calm
             )
+            clients.use(self._pauses)
             await clients.create()
             await self._registers.create(client)
             for sql in TABLES:

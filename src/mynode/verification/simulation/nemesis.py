@@ -17,6 +17,7 @@ from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.storage.pages.format import FILE_NAME
 from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.verification.workloads.pauses import Pauses
 
 _Act: TypeAlias = Callable[[], Awaitable[None]]
 
@@ -29,7 +30,7 @@ class Nemesis:
     | processes       | killed, stopped, paused; the machine loses power; its clock jumps or runs too fast   |
     | disks           | a sync fails; power is lost in the middle of a write; the disk is full               |
     | links           | between two groups, in one direction only, from a node to its clients                |
-    | locks           | a node is cut off while one of its sessions holds a lock, so that the lock expires   |
+    | locks           | a node is cut off or paused while its stalled client holds a lock, which expires     |
     | by the operator | leadership is transferred, nodes join and are removed                                |
     | everything      | all machines lose power at the same moment                                           |
 
@@ -38,10 +39,16 @@ class Nemesis:
 
     Args:
         say: called with a line about each fault.
+        pauses: those of the clients.
     """
 
     def __init__(
-        self, cluster: InProcessCluster, random: Random, nursery: trio.Nursery, say: Callable[[str], None]
+        self,
+        cluster: InProcessCluster,
+        random: Random,
+        nursery: trio.Nursery,
+        say: Callable[[str], None],
+        pauses: Pauses,
     ) -> None:
         self._cluster = cluster
         self._random = random
@@ -50,6 +57,7 @@ class Nemesis:
         self._all_up = AsyncValue(True)
         self._next_id = max(cluster.disks) + 1
         self._say = say
+        self._pauses = pauses
 
     async def harm(self, steps: int) -> None:
         """Inject `steps` faults, with a random pause before each."""
@@ -57,12 +65,12 @@ class Nemesis:
         disks: list[_Act] = [self._fail_sync, self._lose_power, self._fill]
         checkpoints: list[_Act] = [partial(self._lose_power, in_checkpoint=True)]
         links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up]
-        locks: list[_Act] = [self._cut_off_holder]
+        locks: list[_Act] = [self._cut_off_holder, self._pause_holder]
         operators: list[_Act] = [self._transfer, self._add, self._remove, self._black_out]
         for _ in range(steps):
             await trio.sleep(self._random.uniform(0.1, 1.5))
             act = self._random.choice(self._random.choice([processes, disks, checkpoints, links, locks, operators]))
-            with suppress(MyNodeError), trio.move_on_after(5):
+            with suppress(MyNodeError), trio.move_on_after(12 if act in locks else 5):
                 await act()
         await trio.sleep(0.5)
 
@@ -236,27 +244,43 @@ class Nemesis:
         self._say("the nodes are connected again")
         self._cluster.network.heal()
 
-    async def _cut_off_holder(self) -> None:
-        """Break the connections of a node whose session keeps a lock. Other faults seldom meet one for long enough."""
-        cluster = self._cluster
+    async def _holder(self) -> NodeId | None:
+        """Wait a little for a node whose session keeps a lock while a client pauses. Other faults seldom meet one."""
         before: set[tuple[NodeId, int]] = set()
-        for _ in range(8):
-            holders = {(node_id, pid) for node_id, node in cluster.nodes.items() for pid in node.locks.holders()}
-            if lasting := holders & before:
-                break
+        for _ in range(16):
+            holders = {(node_id, pid) for node_id, node in self._cluster.nodes.items() for pid in node.locks.holders()}
+            if (lasting := holders & before) and self._pauses.count:
+                return self._random.choice(sorted(lasting))[0]
             before = holders
             await trio.sleep(0.15)
-        else:
+        return None
+
+    async def _cut_off_holder(self) -> None:
+        """Break the connections of a node with a lock. Its clients go on only when it has caught up again."""
+        cluster = self._cluster
+        if (victim := await self._holder()) is None:
             return
-        victim, _ = min(lasting)
         others = [node_id for node_id in cluster.nodes if node_id != victim]
         self._say(f"node {victim} holds a lock, and its connections to the other nodes break")
         cluster.network.partition([victim], others)
         for node_id in others:
             cluster.nodes[node_id].hung_up(victim)
-        await trio.sleep(self._random.uniform(1, 3.5))
-        self._say("the nodes are connected again")
-        cluster.network.heal()
+        with self._pauses.stalled():
+            await trio.sleep(self._random.uniform(1, 7))
+            self._say("the nodes are connected again")
+            cluster.network.heal()
+            await trio.sleep(self._random.uniform(0, 1.5))
+
+    async def _pause_holder(self) -> None:
+        """Pause a node with a lock until even advisory locks have expired. Its clients go on as soon as it does."""
+        if (victim := await self._holder()) is None or self._down:
+            return
+        self._say(f"node {victim} holds a lock, and is paused")
+        self._cluster.network.pause(victim)
+        with self._pauses.stalled():
+            await trio.sleep(self._random.uniform(6, 9))
+            self._say(f"node {victim} resumes")
+            self._cluster.network.resume(victim)
 
     async def _cut(self) -> None:
         """Cut random links in one direction."""

@@ -22,6 +22,7 @@ from mynode.verification.checkers.basic import (
 from mynode.verification.checkers.dependencies import check_lists, check_registers
 from mynode.verification.checkers.history import Anomaly, Level, MicroOperation, Operation, Value
 from mynode.verification.workloads.databases import Call, Database, Execute, NotDone, Rows, Surprise
+from mynode.verification.workloads.pauses import Pauses
 
 Plan: TypeAlias = tuple[str, Value]
 """An operation's function and its argument."""
@@ -63,6 +64,7 @@ class Workload(ABC):
 
     def __init__(self) -> None:
         self._numbers = count(1)
+        self.pauses = Pauses()
 
     @abstractmethod
     def choose(self, random: Random) -> Plan:

@@ -22,6 +22,7 @@ from mynode.verification.checkers.locks import LONGEST_CALM_WAIT_S, check_calm
 from mynode.verification.workloads.basic import WORKLOADS, Bursts, SchemaChanges, Tickets, Workload
 from mynode.verification.workloads.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
 from mynode.verification.workloads.locks import LOCK_WORKLOADS, Notifications
+from mynode.verification.workloads.pauses import Pauses
 from mynode.verification.workloads.postgres import Connect, PostgresDatabase
 
 BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS)}
@@ -32,7 +33,7 @@ _ROUND_S: Final = 0.25
 _JITTER_S: Final = 0.008
 _BURST_CLIENTS: Final = 10
 _BURST_PAUSE_S: Final = 1.0
-_LISTENERS: Final = 2
+_LISTENERS: Final = 4
 _LISTEN_MS: Final = (200, 4_000)
 _SCHEMA_SHARE: Final = 0.03
 _LAST_TIMEOUT_S: Final = 10.0
@@ -141,6 +142,11 @@ class Clients:
         self._is_stopped = True
         if not self._is_calm:
             self._working.cancel()
+
+    def use(self, pauses: Pauses) -> None:
+        """Let all workloads pause through this object."""
+        for workload in self.histories:
+            workload.pauses = pauses
 
     async def _work_in_rounds(self, client: Client | None, random: Random) -> None:
         process = next(self._processes)

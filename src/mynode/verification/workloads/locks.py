@@ -12,8 +12,6 @@ from itertools import cycle
 from random import Random
 from typing import ClassVar, Final
 
-import trio
-
 from mynode.verification.checkers.basic import ACCOUNTS, DEPOSIT, check_bank
 from mynode.verification.checkers.dependencies import check_snapshots
 from mynode.verification.checkers.history import Anomaly, Level, MicroOperation, Operation, Value
@@ -121,7 +119,7 @@ class Counters(Workload):
                 await execute(update.format("n + 1000000"))
                 await execute("ROLLBACK TO attempt")
             before = _number(await execute(f"{query} FOR UPDATE"))
-            await _pause(pause_ms)
+            await self.pauses.pause(pause_ms)
             return _number(await execute(update.format("$1"), before + 1))
 
     def last(self) -> Iterator[Plan]:
@@ -150,12 +148,12 @@ class Notifications(Counters):
             await execute("LISTEN bell")
             first = _number(await execute(query))
             try:
-                await _pause(asked)
+                await self.pauses.pause(asked)
                 newest = _number(await execute(query))
                 for _ in range(self._POLLS):  # a notification may arrive a little after its commit is visible
                     if newest == first or str(newest) in heard:
                         break
-                    await _pause(self._POLL_MS)
+                    await self.pauses.pause(self._POLL_MS)
                     await execute(query)
                 last = newest
             except Surprise:
@@ -197,14 +195,14 @@ class Transfers(Workload):
             if way == "update":  # after a wait, the condition must be tested on the newest row
                 withdraw = "UPDATE purse SET balance = balance - $2 WHERE id = $1 AND balance >= $2 RETURNING id"
                 if await execute(withdraw, source, amount):
-                    await _pause(pause_ms)
+                    await self.pauses.pause(pause_ms)
                     await execute("UPDATE purse SET balance = balance + $2 WHERE id = $1", target, amount)
                 return asked
             if way == "table":
                 await execute("LOCK TABLE purse IN EXCLUSIVE MODE")
             query = f"SELECT balance FROM purse WHERE id = $1 {self._LOCKS[way]}"
             balances = _number(await execute(query, source)), _number(await execute(query, target))
-            await _pause(pause_ms)
+            await self.pauses.pause(pause_ms)
             if balances[0] >= amount:
                 await execute("UPDATE purse SET balance = $2 WHERE id = $1", source, balances[0] - amount)
                 await execute("UPDATE purse SET balance = $2 WHERE id = $1", target, balances[1] + amount)
@@ -268,7 +266,7 @@ class Constraints(Workload):
         async with database.transaction() as execute:
             for sql in statements:
                 await execute(sql)
-            await _pause(pause_ms)
+            await self.pauses.pause(pause_ms)
         return asked
 
     def last(self) -> Iterator[Plan]:
@@ -315,7 +313,7 @@ class Queues(Workload):
             return *asked[:-1], jobs
         async with database.transaction() as execute:
             jobs = _numbers(await execute(self._NEXT.format(1 if way == "one" else 2), queue))
-            await _pause(pause_ms)
+            await self.pauses.pause(pause_ms)
             for job in jobs:
                 await execute(self._TAKE.format("$3"), queue, worker, job)
         return *asked[:-1], jobs
@@ -359,7 +357,7 @@ class Mutex(Workload):
         async with database.transaction() as execute:
             await execute("SELECT pg_advisory_xact_lock_shared($1)", key)
             before = _number(await execute(self._COUNT, key))
-            await _pause(pause_ms)
+            await self.pauses.pause(pause_ms)
             await execute("INSERT INTO turn VALUES ($1, NULL)", key)  # only a holder that writes is fenced
             return before, _number(await execute(self._COUNT, key))
 
@@ -381,7 +379,7 @@ class Mutex(Workload):
 
     async def _take_turn(self, execute: Execute, key: int, pause_ms: int) -> int:
         turn = _number(await execute(self._COUNT, key))
-        await _pause(pause_ms)
+        await self.pauses.pause(pause_ms)
         await execute("INSERT INTO turn VALUES ($1, $2)", key, turn)
         return turn
 
@@ -392,10 +390,6 @@ class Mutex(Workload):
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return check_mutex(history)
-
-
-async def _pause(milliseconds: int) -> None:
-    await trio.sleep(milliseconds / 1_000)
 
 
 def _numbers(rows: Rows) -> tuple[int, ...]:
