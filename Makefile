@@ -43,9 +43,8 @@ floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowe
 	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[test]'
 	.venv-floors/bin/pytest $(or $(TESTS),--numprocesses auto --maxprocesses 8 --dist loadgroup)
 
-soak: .venv/.dev ## Run the random tests for much longer, and the async tests with other schedules
-	MYNODE_LONG=1 $(BIN)/pytest tests/property tests/unit/sql/test_function_turns.py tests/unit/storage --numprocesses auto --maxprocesses 8 --dist loadgroup
-	MYNODE_LONG=1 $(BIN)/pytest tests/unit tests/cluster -m 'hypothesis or cluster' --numprocesses auto --maxprocesses 8 --dist loadgroup
+soak: .venv/.dev ## Run the long forms of all tests, and the async tests with other schedules
+	MYNODE_LONG=1 $(BIN)/pytest --numprocesses auto --maxprocesses 8 --dist loadgroup
 	@for round in 1 2 3 4 5; do \
 	(set -x; $(BIN)/pytest tests/integration tests/unit -m trio --schedule $$(date +%s) --numprocesses auto --maxprocesses 8) || exit; done
 

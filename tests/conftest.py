@@ -23,7 +23,7 @@ CALLS_PER_TURN = 500
 # The result of `make test` depends neither on the speed of the machine nor on luck.
 settings.register_profile(
     "mynode",
-    max_examples=1_000 if IS_SOAK else 40,
+    max_examples=1_000 if IS_SOAK else 20,
     deadline=None,
     derandomize=not IS_SOAK,
     suppress_health_check=[HealthCheck.too_slow],

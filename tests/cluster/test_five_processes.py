@@ -15,7 +15,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.testing.cluster import RealCluster
-from tests.support.forked_nodes import real_cluster
+from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
@@ -122,9 +122,9 @@ async def test_two_down_still_works_three_down_says_no_quorum(tmp_path: Path) ->
                 while any(status.leader_id for status in await cluster.statuses()):  # noqa: ASYNC110
                     await trio.sleep(0.1)
             with pytest.raises((NoQuorumError, OutcomeUnknownError), match="no quorum"):
-                await client.execute("INSERT INTO t VALUES (2, 'two of five')", timeout=6)
+                await client.execute("INSERT INTO t VALUES (2, 'two of five')", timeout=3)
             with pytest.raises((NoQuorumError, OutcomeUnknownError), match="no quorum"):
-                await client.execute("SELECT count(*) FROM t", timeout=6)
+                await client.execute("SELECT count(*) FROM t", timeout=3)
             await cluster.start(3)
             await cluster.wait_for_leader()
             await client.execute("INSERT INTO t VALUES (3, 'three again')", timeout=20)
@@ -135,7 +135,7 @@ async def test_two_down_still_works_three_down_says_no_quorum(tmp_path: Path) ->
 @pytest.mark.parametrize("lease_reads", [False, True], ids=["rounds", "leases"])
 async def test_a_paused_leader_answers_nothing_stale_when_it_wakes(tmp_path: Path, lease_reads: bool) -> None:
     """A read waits for it already: it is the first thing that the node sees, before it hears of another leader."""
-    async with real_cluster(tmp_path, settings={"lease_reads": lease_reads}) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES, settings={"lease_reads": lease_reads}) as cluster:
         leader = await cluster.wait_for_leader()
         others = [node_id for node_id in cluster.node_ids if node_id != leader]
         async with (
@@ -160,7 +160,7 @@ async def test_a_paused_leader_answers_nothing_stale_when_it_wakes(tmp_path: Pat
 
 async def test_a_connection_outlives_its_node(tmp_path: Path) -> None:
     """DB-API over two of the nodes: the one it is on is killed, and it goes on with the other."""
-    async with real_cluster(tmp_path) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES) as cluster:
         leader = await cluster.wait_for_leader()
         first, second = [node_id for node_id in cluster.node_ids if node_id != leader][:2]
         target = addresses(cluster, first, second)

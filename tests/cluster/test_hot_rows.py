@@ -1,4 +1,4 @@
-"""Five real processes and many clients of one row, while leaders die: each statement counts once."""
+"""Real processes and many clients of one row, while leaders die: each statement counts once."""
 
 from __future__ import annotations
 
@@ -9,16 +9,17 @@ import trio
 
 import mynode.trio
 from tests.support.counting import Counting
-from tests.support.forked_nodes import real_cluster
+from tests.support.examples import IS_SOAK
+from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
 WORKERS = 32
-KILLS = 2
+KILLS = 4 if IS_SOAK else 1
 
 
 async def test_each_statement_counts_once_while_leaders_die(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES) as cluster:
         await cluster.wait_for_leader()
         targets = ",".join(str(address) for address in cluster.plan.members.values())
         async with mynode.trio.connect(targets, spread="round_robin", timeout=60) as client:

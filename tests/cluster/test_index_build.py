@@ -1,4 +1,4 @@
-"""Five real processes: an index is built while clients write, and the leader is killed in the middle."""
+"""Real processes: an index is built while clients write, and the leader is killed in the middle."""
 
 from __future__ import annotations
 
@@ -15,11 +15,12 @@ from mynode.base.errors import MyNodeError
 from mynode.client.client import Client
 from mynode.inspect.check import check_disk
 from mynode.testing.cluster import RealCluster
-from tests.support.forked_nodes import real_cluster
+from tests.support.examples import IS_SOAK
+from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
-ROWS = 20_000
+ROWS = 20_000 if IS_SOAK else 10_000
 CREATE_INDEX = "CREATE INDEX IF NOT EXISTS t_a ON t (a, id DESC)"
 
 
@@ -81,7 +82,7 @@ async def assert_index_and_table_agree(cluster: RealCluster) -> None:
 
 
 async def test_the_leader_dies_while_an_index_is_built(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES) as cluster:
         await cluster.wait_for_leader()
         addresses = ",".join(map(str, cluster.addresses))
         async with mynode.trio.connect(addresses, spread="round_robin") as client:
@@ -101,5 +102,5 @@ async def test_the_leader_dies_while_an_index_is_built(tmp_path: Path) -> None:
         await assert_index_and_table_agree(cluster)
         for node_id in cluster.node_ids:
             assert await cluster.stop(node_id) == 0
-    for node_id in range(1, 6):
+    for node_id in range(1, NODES + 1):
         assert check_disk(RealDisk(tmp_path / f"node-{node_id}")).problems == []

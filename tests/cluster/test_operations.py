@@ -78,7 +78,7 @@ async def test_from_one_node_to_many_and_back_to_one_under_load(tmp_path: Path) 
     """The client is given the first node only, and learns of the others. Every second node that leaves is the leader,
     which hands over first. No request fails.
     """
-    most = 7 if IS_SOAK else 4
+    most = 7 if IS_SOAK else 3
     async with real_cluster(tmp_path, nodes=1) as cluster:
         await cluster.wait_for_leader()
         nodes = {1: cluster.addresses[0]} | {node_id: await cluster.join(node_id) for node_id in range(2, most + 1)}

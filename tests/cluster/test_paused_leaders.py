@@ -12,18 +12,18 @@ import trio
 import mynode.trio
 from mynode.verification.simulation.registers import Registers, describe, read_with
 from tests.support.examples import IS_SOAK
-from tests.support.forked_nodes import real_cluster
+from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
-PAUSES = 10 if IS_SOAK else 2
+PAUSES = 10 if IS_SOAK else 1
 WORKERS = 4
 
 
 @pytest.mark.parametrize("lease_reads", [False, True], ids=["rounds", "leases"])
 async def test_no_write_is_lost_and_no_read_is_stale(tmp_path: Path, lease_reads: bool) -> None:
     registers = Registers(Random(1))
-    async with real_cluster(tmp_path, settings={"lease_reads": lease_reads}) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES, settings={"lease_reads": lease_reads}) as cluster:
         await cluster.wait_for_leader()
         target = ",".join(map(str, cluster.addresses))
         async with mynode.trio.connect(target, spread="round_robin", timeout=10) as client:

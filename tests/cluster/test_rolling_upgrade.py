@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import compileall
 import os
 import subprocess
 import sys
@@ -13,8 +14,9 @@ import trio
 from mynode.base.ids import NodeId
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.launcher import node_command, node_environment
-from mynode.testing.cluster import NodeProcess, open_node, real_cluster
+from mynode.testing.cluster import NodeProcess, real_cluster
 from mynode.trio import connect
+from tests.support.forked_nodes import open_node
 
 OLDER = "d7b95e6"
 REPOSITORY = Path(__file__).parents[2]
@@ -35,6 +37,7 @@ def older_source(directory: Path) -> Path:
     if done.returncode:
         pytest.skip(f"there is no older commit: {done.stderr.strip()}")
     subprocess.run(["tar", "-xf", archive], cwd=directory, check=True)
+    compileall.compile_dir(directory / "src", quiet=1)  # once, instead of in each node
     return directory / "src"
 
 

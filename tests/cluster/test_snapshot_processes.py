@@ -1,4 +1,4 @@
-"""Five real processes: one is down while the log is cut, gets a snapshot, and both sides are killed in the middle."""
+"""Real processes: one is down while the log is cut, gets a snapshot, and both sides are killed in the middle."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from mynode.client.client import Client
 from mynode.inspect.check import run_check
 from mynode.storage.incoming_snapshot import is_part
 from mynode.testing.cluster import RealCluster
-from tests.support.forked_nodes import real_cluster
+from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
@@ -60,7 +60,7 @@ async def wait_for_a_part(directory: Path) -> None:
 
 
 async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_killed(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path, settings=SETTINGS) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES, settings=SETTINGS) as cluster:
         leader = await cluster.wait_for_leader()
         down = next(node_id for node_id in cluster.node_ids if node_id != leader)
         async with mynode.trio.connect(addresses(cluster)) as client:

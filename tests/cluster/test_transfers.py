@@ -1,4 +1,4 @@
-"""Five real processes and concurrent transfers: the sum holds at every read, on every node, while leaders die."""
+"""Real processes and concurrent transfers: the sum holds at every read, on every node, while leaders die."""
 
 from __future__ import annotations
 
@@ -15,14 +15,15 @@ from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.client.session import Session
 from mynode.testing.cluster import RealCluster
-from tests.support.forked_nodes import real_cluster
+from tests.support.examples import IS_SOAK
+from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
 ACCOUNTS = 20
 BALANCE = 100
 WORKERS = 8
-KILLS = 2
+KILLS = 4 if IS_SOAK else 1
 
 
 class Bank:
@@ -94,7 +95,7 @@ async def watch(cluster: RealCluster, node_id: NodeId, checks: AsyncValue[int]) 
 
 
 async def test_the_sum_holds_while_leaders_die(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path) as cluster:
+    async with real_cluster(tmp_path, nodes=NODES) as cluster:
         await cluster.wait_for_leader()
         targets = ",".join(str(address) for address in cluster.plan.members.values())
         async with mynode.trio.connect(targets, spread="round_robin") as client:

@@ -12,9 +12,10 @@ from mynode.base.sql_errors import NumericOutOfRangeError, SqlSyntaxError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.verification.simulation.in_process import InProcessCluster
+from tests.support.examples import IS_SOAK
 
-ROWS = 20_000
-MANY = 16_384
+ROWS = 20_000 if IS_SOAK else 4_000
+MANY = 16_384 if IS_SOAK else 4_096
 
 
 async def test_a_long_statement_is_worked_on_beside_the_others() -> None:
@@ -48,7 +49,7 @@ async def test_a_long_statement_is_worked_on_beside_the_others() -> None:
     [
         (f"SELECT {'1, ' * MANY}", SqlSyntaxError),
         (f"SELECT {'random() * ' * MANY} 1", NumericOutOfRangeError),
-        (f"SELECT {', '.join(['random() > 2'] * 30_000)} IN (1)", MyNodeError),
+        (f"SELECT {', '.join(['random() > 2'] * MANY)} IN (1)", MyNodeError),
     ],
     ids=["syntax", "underflow", "columns"],
 )

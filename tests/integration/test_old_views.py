@@ -106,9 +106,7 @@ async def test_the_history_is_kept_for_a_transaction_unless_its_client_stays_sil
 
 async def test_a_query_whose_client_does_not_read_ends_and_lets_go_of_its_view(autojump_clock: MockClock) -> None:
     async with opened() as (cluster, writer):
-        for first in range(1, ROWS, 5_000):
-            places = ", ".join(f"({row}, 0)" for row in range(first, first + 5_000))
-            await writer.execute(f"INSERT INTO t VALUES {places}")
+        await writer.execute(f"INSERT INTO t SELECT n, 0 FROM generate_series(1, {ROWS}) AS n")
         reader = SqlClient(cluster.nodes[1])
         epoch = newest_epoch(cluster)
         request = StatementRequest(reader.session_id, 1, "SELECT * FROM t", (), 1_000_000, is_retry=False, floor=0)

@@ -94,7 +94,7 @@ def check_integrity(machine: Machine) -> None:
     assert check_indexes(view) == []
 
 
-@examples(30)
+@examples(10)
 @given(tables=tables, steps=steps, seed=st.integers(0, 1_000))
 def test_what_is_referred_to_is_there(
     tables: list[tuple[list[tuple[str, int, str, str, str]], bool, bool]],

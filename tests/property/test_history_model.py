@@ -43,7 +43,7 @@ def check(view: ReadView, version: int, state: State) -> None:
 
 
 @given(schedules)
-@examples(150)
+@examples(50)
 def test_the_past_is_what_it_was(schedule: list[tuple[Change, int, bool]]) -> None:
     engine = memory_engine()
     machine = Machine(engine, retention_entries=RETENTION, history_records=HISTORY)

@@ -114,7 +114,7 @@ def shown(rows: list[tuple[object, ...]]) -> list[str]:
 
 @pytest.mark.parametrize("create", [CREATE, CREATE_WITHOUT_KEY], ids=["with a key", "without a key"])
 @given(seed=st.integers(0, 2**32))
-@examples(5)
+@examples(2)
 def test_answers_are_the_same_with_indexes_and_without(create: str, seed: int) -> None:
     random = Random(seed)
     make = Statements(random)
@@ -144,7 +144,7 @@ def test_answers_are_the_same_with_indexes_and_without(create: str, seed: int) -
 
 
 @given(seed=st.integers(0, 2**32))
-@examples(10)
+@examples(3)
 def test_a_unique_index_forbids_just_what_it_should(seed: int) -> None:
     random = Random(seed)
     make = Statements(random)

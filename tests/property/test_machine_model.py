@@ -140,7 +140,7 @@ def run(entries: list[Entry], sizes: list[int], *, restart: bool) -> tuple[Machi
     return machine, engine, outcomes
 
 
-@examples(150)
+@examples(50)
 @given(logs, times, cuts)
 def test_batches_and_restarts_change_nothing(
     log: Log,
@@ -170,7 +170,7 @@ increments = st.builds(
 )
 
 
-@examples(100)
+@examples(33)
 @given(st.lists(increments, max_size=25))
 def test_increments_are_serial_and_exactly_once(program: list[Increment]) -> None:
     """Every committed increment counts once: nothing is lost to stale views, nothing done twice by duplicates."""

@@ -14,7 +14,7 @@ from tests.support.random_cases import Mismatch, Tally
 from tests.support.sql_database import SqlDatabase
 
 
-@examples(15)
+@examples(5)
 @given(st.integers(0, 2**40))
 def test_queries_agree_with_each_other(seed: int) -> None:
     tally = Tally()

@@ -99,7 +99,7 @@ def run_on_model(state: State, program: list[Get | Exists | Put | Scan]) -> list
     return seen
 
 
-@examples(200)
+@examples(67)
 @given(states, steps)
 def test_a_transaction_sees_its_view_and_its_own_writes(state: State, program: list[Get | Exists | Put | Scan]) -> None:
     txn = Transaction(view_of(state, 1))
@@ -108,7 +108,7 @@ def test_a_transaction_sees_its_view_and_its_own_writes(state: State, program: l
     assert run(Transaction(view_of(state, 1), record_reads=False), program) == run_on_model(state, program)
 
 
-@examples(300)
+@examples(100)
 @given(states, steps, st.dictionaries(keys, values, min_size=1, max_size=5))
 def test_a_transaction_that_validates_would_see_the_same_now(
     state: State, program: list[Get | Exists | Put | Scan], others: dict[bytes, bytes | None]
@@ -130,7 +130,7 @@ def test_a_transaction_that_validates_would_see_the_same_now(
 ranges = st.lists(st.tuples(keys, st.none() | keys), max_size=30)
 
 
-@examples(100)
+@examples(33)
 @given(st.lists(keys, max_size=60), st.lists(keys, max_size=60), ranges)
 def test_coarsening_never_loses_coverage(
     read: list[bytes], present: list[bytes], walked: list[tuple[bytes, bytes | None]]

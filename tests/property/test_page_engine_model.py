@@ -148,10 +148,10 @@ class PageEngineMachine(RuleBasedStateMachine):
 
 
 TestPageEngine = PageEngineMachine.TestCase
-TestPageEngine.settings = examples(60, stateful_step_count=40)
+TestPageEngine.settings = examples(20, stateful_step_count=40)
 
 
-@examples(60)
+@examples(20)
 @given(st.lists(st.tuples(starts, st.sampled_from([-3, -1, 1, 2, 7]), sizes), min_size=2, max_size=5))
 def test_interleaved_runs_of_keys_keep_the_tree_sound(runs: list[tuple[int, int, int]]) -> None:
     machine = PageEngineMachine()
@@ -160,7 +160,7 @@ def test_interleaved_runs_of_keys_keep_the_tree_sound(runs: list[tuple[int, int,
         machine.teardown()
 
 
-@examples(60)
+@examples(20)
 @given(st.lists(st.tuples(st.sampled_from(["get", "put", "remove", "checkpoint"]), keys, sizes), min_size=10))
 def test_packed_leaves_behave_like_the_others(steps: list[tuple[str, bytes, int]]) -> None:
     machine = PageEngineMachine()

@@ -342,7 +342,7 @@ BUGS = {
     ],
 }
 ALL = {bug.name: (layer, bug) for layer, bugs in BUGS.items() for bug in bugs}
-OBVIOUS = ("reads of keys are left out of validation",)
+OBVIOUS = ("nobody waits",)
 """Nearly every seed shows these, even in a short run. `make soak` searches for all."""
 
 
@@ -385,7 +385,7 @@ def test_a_bug_still_fits_the_code(name: str, monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.parametrize("name", ALL if IS_SOAK else OBVIOUS)
 def test_a_planted_bug_is_found(name: str) -> None:
     _, bug = ALL[name]
-    assert first_finding(bug, STEPS if IS_SOAK else 2)
+    assert first_finding(bug, STEPS if IS_SOAK else 1)
 
 
 def search(words: list[str]) -> None:

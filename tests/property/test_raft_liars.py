@@ -38,7 +38,7 @@ from tests.support.examples import IS_SOAK
 from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_schedules import RandomSchedule
 
-SEEDS: Final = 5_000 if IS_SOAK else 60
+SEEDS: Final = 5_000 if IS_SOAK else 24
 STEPS: Final = 200
 LARGEST: Final = 2**63 - 1
 

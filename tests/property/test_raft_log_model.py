@@ -146,4 +146,4 @@ class RaftLogMachine(RuleBasedStateMachine):
 
 
 TestRaftLog = RaftLogMachine.TestCase
-TestRaftLog.settings = examples(60, stateful_step_count=25)
+TestRaftLog.settings = examples(20, stateful_step_count=25)

@@ -186,6 +186,7 @@ FOUND_BY_SCHEDULES = [
         "deliver",
         "min(state.commit, log.durable_index)",
         "state.commit",
+        first_seed=5,
     ),
     Bug(
         "a load is taken for another one",
@@ -223,7 +224,7 @@ FOUND_BY_SCHEDULES = [
         "ask",
         "self._waiting[origin, token] = None",
         "(self._asked if self._round else self._waiting)[origin, token] = None",
-        first_seed=33,
+        first_seed=61,
     ),
     Bug(
         "a pre-vote raises the term",
@@ -247,7 +248,7 @@ FOUND_BY_SCHEDULES = [
         "state.memberships.newest_index > state.commit or ",
         "",
         size=5,
-        first_seed=6,
+        first_seed=13,
     ),
     Bug(
         "a truncation leaves the configuration that it took away",

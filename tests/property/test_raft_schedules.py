@@ -5,6 +5,7 @@ Of the 28 bugs that `test_raft_mutants` plants, the first 16 seeds find 25.
 
 from __future__ import annotations
 
+from itertools import product
 from typing import get_args
 
 import pytest
@@ -15,7 +16,6 @@ from mynode.raft.messages import Message
 from tests.support.examples import IS_SOAK
 from tests.support.raft_schedules import ACTION_WEIGHTS, RandomSchedule
 
-BATCHES = 800 if IS_SOAK else 2
 SEEDS_PER_BATCH = 4
 MUST_HAPPEN = {
     *(event.__name__ for event in get_args(Event) if event is not Receive),
@@ -28,8 +28,9 @@ ACTIONS = 1_500
 
 
 @pytest.mark.parametrize("size", [1, 3, 5])
-@pytest.mark.parametrize("batch", range(BATCHES))
-@pytest.mark.parametrize("leases", [False, True], ids=["rounds", "leases"])
+@pytest.mark.parametrize(
+    ("batch", "leases"), [*product(range(800), (False, True))] if IS_SOAK else [(0, False), (1, True)]
+)
 def test_random_schedules_are_safe_and_end_well(size: int, batch: int, leases: bool) -> None:
     for seed in range(batch * SEEDS_PER_BATCH, (batch + 1) * SEEDS_PER_BATCH):
         schedule = RandomSchedule(seed, size, leases=leases)
@@ -41,27 +42,31 @@ def test_random_schedules_are_safe_and_end_well(size: int, batch: int, leases: b
             raise
 
 
-@pytest.mark.parametrize("size", [2, 3, 4, 5])
-@pytest.mark.parametrize("batch", range(BATCHES // 2))
+@pytest.mark.parametrize("size", [2, 3, 4, 5] if IS_SOAK else [3, 4])
+@pytest.mark.parametrize("batch", range(400 if IS_SOAK else 1))
 def test_no_lease_outlives_what_keeps_votes_back(size: int, batch: int) -> None:
     for seed in range(batch * SEEDS_PER_BATCH // 2, (batch + 1) * SEEDS_PER_BATCH // 2):
         schedule = RandomSchedule(seed, size, joining=1, leases=True)
         try:
-            for _ in range(6):
+            for _ in range(6 if IS_SOAK else 3):
                 schedule.usurp()
             schedule.finish()
         except Exception as error:
-            error.add_note(f"again: RandomSchedule(seed={seed}, size={size}, joining=1, leases=True).usurp(), 6 times")
+            error.add_note(
+                f"again: RandomSchedule(seed={seed}, size={size}, joining=1, leases=True).usurp(), repeatedly"
+            )
             raise
 
 
-@pytest.mark.parametrize("size", [3, 5])
+@pytest.mark.parametrize("size", [3, 5] if IS_SOAK else [3])
 def test_everything_happens_within_a_few_schedules(size: int) -> None:
     """Every event of a core, every message, every action of the schedules; every effect but those of lies."""
     missing = set(MUST_HAPPEN)
     for seed in range(1_000, 1_200):
         schedule = RandomSchedule(seed, size)
+        schedule.usurp()  # Leadership seldom moves, and a removed node seldom hears of it, unless the cluster is calm.
         schedule.run(ACTIONS)
+        schedule.finish()
         missing -= {name for name, count in schedule.happened.items() if count}
         if not missing:
             return

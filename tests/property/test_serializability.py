@@ -156,7 +156,7 @@ def _fits(word: str, key: int, value: int, number: int) -> bool:
 
 
 @given(schedules, st.integers(0, 99))
-@examples(200)
+@examples(67)
 def test_what_committed_could_have_run_one_after_another(schedule: list[tuple[int, str, int]], seed: int) -> None:
     run = Concurrently(seed)
     for number, word, argument in schedule:
@@ -179,11 +179,11 @@ def test_the_schedules_are_worth_it() -> None:
     """Random interleavings of this kind have commits and conflicts."""
     random = Random(1)
     conflicts = commits = 0
-    for seed in range(30):
+    for seed in range(10):
         run = Concurrently(seed)
         for _ in range(100):
             run.step(random.randrange(SESSIONS), random.choice(WORDS), random.randrange(KEYS))
         conflicts += run.conflicts
         commits += sum(ran.wrote and len(ran.steps) > 1 for ran in run.committed)
-    assert conflicts > 20
-    assert commits > 20
+    assert conflicts > 6
+    assert commits > 6

@@ -19,8 +19,9 @@ from mynode.verification.checkers.linearizable import Kind, Operation, is_linear
 from mynode.verification.simulation.main import Focus, run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
-RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(0, False), (1, True)]
-STEPS = 6
+RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(1, True)]
+"""`test_a_seed_is_one_run_to_the_byte` runs without leases."""
+STEPS = 6 if IS_SOAK else 4
 
 
 @pytest.mark.parametrize(("seed", "lease_reads"), RUNS)
@@ -49,7 +50,7 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
 
 def test_a_seed_is_one_run_to_the_byte() -> None:
     """In processes of their own, whose hashes of bytes and texts differ."""
-    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "7", "--steps", "6" if IS_SOAK else "2"]
+    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "7", "--steps", "6" if IS_SOAK else "1"]
     runs = [
         subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": seed}, capture_output=True, check=True).stdout
         for seed in ("1", "2")

@@ -45,7 +45,7 @@ def plain(rows: list[Row]) -> list[tuple[object, ...]]:
     ]
 
 
-@examples(20)
+@examples(7)
 @given(RANDOMS)
 def test_queries_answer_as_in_sqlite(random: Random) -> None:
     generator = SqlGenerator(random)
@@ -56,7 +56,7 @@ def test_queries_answer_as_in_sqlite(random: Random) -> None:
             assert plain(database.rows(sql)) == plain(other.execute(sql).fetchall())
 
 
-@examples(20)
+@examples(7)
 @given(RANDOMS)
 def test_aggregates_answer_as_in_sqlite(random: Random) -> None:
     generator = SqlGenerator(random)
@@ -67,7 +67,7 @@ def test_aggregates_answer_as_in_sqlite(random: Random) -> None:
             assert plain(database.rows(sql)) == plain(other.execute(sql).fetchall())
 
 
-@examples(15)
+@examples(5)
 @given(RANDOMS)
 def test_groups_answer_as_in_sqlite(random: Random) -> None:
     generator = SqlGenerator(random)
@@ -82,7 +82,7 @@ def test_groups_answer_as_in_sqlite(random: Random) -> None:
 
 
 @pytest.mark.skipif(sqlite3.sqlite_version_info < (3, 39), reason="SQLite has had RIGHT and FULL joins since 3.39")
-@examples(20)
+@examples(7)
 @given(RANDOMS)
 def test_joins_answer_as_in_sqlite(random: Random) -> None:
     generator = SqlGenerator(random)
@@ -93,7 +93,7 @@ def test_joins_answer_as_in_sqlite(random: Random) -> None:
             assert Counter(plain(database.rows(sql))) == Counter(plain(other.execute(sql).fetchall()))
 
 
-@examples(20)
+@examples(7)
 @given(RANDOMS)
 def test_changes_leave_what_they_leave_in_sqlite(random: Random) -> None:
     generator = SqlGenerator(random)
@@ -106,7 +106,7 @@ def test_changes_leave_what_they_leave_in_sqlite(random: Random) -> None:
             assert plain(database.rows(all_rows)) == plain(other.execute(all_rows).fetchall())
 
 
-@examples(35)
+@examples(12)
 @given(RANDOMS)
 def test_a_condition_is_true_false_or_unknown(random: Random) -> None:
     """TLP (Rigger and Su, OOPSLA 2020): the three parts of a table together are the table."""
@@ -121,7 +121,7 @@ def test_a_condition_is_true_false_or_unknown(random: Random) -> None:
         assert found == Counter(database.rows("SELECT * FROM t"))
 
 
-@examples(35)
+@examples(12)
 @given(RANDOMS)
 def test_a_condition_means_the_same_where_nothing_can_be_optimized(random: Random) -> None:
     """NoREC (Rigger and Su, ESEC/FSE 2020): a filter finds as many rows as the condition's value is TRUE for."""
@@ -137,7 +137,7 @@ def test_a_condition_means_the_same_where_nothing_can_be_optimized(random: Rando
 
 
 @pytest.mark.skipif(sqlite3.sqlite_version_info < (3, 39), reason="SQLite has had RIGHT and FULL joins since 3.39")
-@examples(15)
+@examples(5)
 @given(st.integers(0, 2**40))
 def test_whole_statements_do_as_in_sqlite(case: int) -> None:
     """Queries of all parts, and changes under constraints; `make comparison` is the long run."""

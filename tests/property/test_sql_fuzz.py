@@ -13,7 +13,7 @@ from mynode.base.limits import MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.syntax.tokens import tokenize
 from mynode.values.types import Row, Value
-from tests.support.examples import examples
+from tests.support.examples import IS_SOAK, examples
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_generator import CREATE, INSERT, SqlGenerator
 
@@ -96,7 +96,7 @@ LONG = {
 }
 
 
-@examples(85)
+@examples(28)
 @given(st.integers(0, 2**32), st.lists(VALUES, max_size=3))
 def test_only_typed_errors(seed: int, values: list[Value]) -> None:
     random = Random(seed)
@@ -112,7 +112,7 @@ def test_only_typed_errors(seed: int, values: list[Value]) -> None:
         assert position is None or 1 <= position <= len(sql) + 1
 
 
-@pytest.mark.parametrize("depth", [20, 190, 5_000])
+@pytest.mark.parametrize("depth", [20, 190, 5_000 if IS_SOAK else 1_200])
 @pytest.mark.parametrize("kind", DEEP)
 def test_what_is_nested_runs_or_is_refused(kind: str, depth: int) -> None:
     """Never a RecursionError; and 20 levels always run."""
@@ -129,7 +129,7 @@ def test_what_is_nested_runs_or_is_refused(kind: str, depth: int) -> None:
 def test_what_is_long_runs(kind: str) -> None:
     start, between, part, count = LONG[kind]
     end = ")" * (start.count("(") - start.count(")"))
-    sql = start + between.join(part.format(number) for number in range(count)) + end
+    sql = start + between.join(part.format(number) for number in range(count if IS_SOAK else count // 5)) + end
     database = SqlDatabase()
     database.execute(CREATE)
     database.execute(INSERT, (1, "k", 2, 3, "s", 0.5, True))

@@ -61,7 +61,7 @@ def compare(tree: Tree, model: dict[bytes, Record], low_number: int, high_number
     assert tree.get(low) == model.get(low)
 
 
-@examples(60)
+@examples(20)
 @given(batches, st.lists(bounds, min_size=1, max_size=6))
 def test_the_tree_is_a_sorted_map(batches: list[list[Run]], ranges: list[tuple[int, int | None]]) -> None:
     tree, model = Tree.empty(), dict[bytes, Record]()

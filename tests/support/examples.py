@@ -1,4 +1,4 @@
-"""How much the random tests try: a little in `make test`, sixty times as much, with new seeds, in `make soak`."""
+"""How much the random tests try: a little in `make test`, 180 times as much, with new seeds, in `make soak`."""
 
 from __future__ import annotations
 
@@ -12,4 +12,4 @@ IS_SOAK: Final = os.environ.get("MYNODE_LONG") == "1"
 
 def examples(count: int, **others: Any) -> settings:
     """Settings of a property test that tries `count` cases in `make test`."""
-    return settings(max_examples=count * (60 if IS_SOAK else 1), deadline=None, **others)
+    return settings(max_examples=count * (180 if IS_SOAK else 1), deadline=None, **others)

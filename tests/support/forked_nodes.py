@@ -25,7 +25,10 @@ from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing import cluster
 from mynode.testing.cluster import RealCluster
+from tests.support.examples import IS_SOAK
 
+NODES = 5 if IS_SOAK else 3
+"""For tests in which one node fails at a time."""
 STEADY_LEADER = {"election_ticks": 200}
 """Settings for tests that expect no election: a busy machine may stall the leader for more than the usual second."""
 
@@ -95,7 +98,7 @@ async def until_answers(address: Address) -> None:
             await trio.sleep(0.05)
 
 
-async def _open_node(plan: ClusterPlan, node_id: NodeId, log: Path) -> ForkedProcess:
+async def open_node(plan: ClusterPlan, node_id: NodeId, log: Path) -> ForkedProcess:
     await trio.lowlevel.checkpoint()
     arguments = node_command(plan, node_id)[3:]  # without `python -m mynode`
     return ForkedProcess(arguments, node_environment(), log)
@@ -116,7 +119,7 @@ def real_cluster(
         nodes=nodes,
         settings=settings,
         start=start,
-        open_node=_open_node,
+        open_node=open_node,
         cluster_id=cluster_id,
         addresses=addresses,
     )

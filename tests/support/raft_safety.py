@@ -19,6 +19,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 
 from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.base.invariant import invariant
@@ -27,6 +28,8 @@ from mynode.raft.events import Event, SnapshotInstalled
 from mynode.raft.membership import Membership, decode_membership
 from mynode.raft.messages import AppendResponse, Entry, EntryKind, VoteRequest, VoteResponse
 from tests.support.raft_cluster import Envelope, RaftCluster, SimulatedNode
+
+_decoded = lru_cache(64)(decode_membership)
 
 
 class SafetyChecker:
@@ -147,7 +150,7 @@ class SafetyChecker:
         """A node counts by the newest configuration of its log; before one, by the first, or, if it joins, by none."""
         configs = (entry.payload for entry in reversed(node.log) if entry.kind is EntryKind.CONFIG)
         newest = next(configs, None)
-        expected = [Membership(), self._first] if newest is None else [decode_membership(newest)]
+        expected = [Membership(), self._first] if newest is None else [_decoded(newest)]
         invariant(membership in expected, f"node {node.node_id} counts by the newest configuration of its log")
 
     def _check_configs(self) -> None:

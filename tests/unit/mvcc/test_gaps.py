@@ -22,7 +22,7 @@ def key(number: int) -> bytes:
 
 
 @given(st.integers(0, 10_000))
-@examples(300)
+@examples(100)
 def test_scans_give_what_is_there(seed: int) -> None:
     """On new views and on old ones, while rows come back into what was a gap."""
     random = Random(seed)

@@ -64,10 +64,6 @@ STATEMENTS = {
 }
 
 
-def row(number: int) -> str:
-    return f"({number}, {number * 7 % 997}, {number * 7919 % ROWS}, {number % 2}, '{number}')"
-
-
 @pytest.fixture(scope="module")
 def database() -> SessionDatabase:
     database = SessionDatabase()
@@ -81,7 +77,7 @@ def database() -> SessionDatabase:
         "CREATE TABLE child (id INTEGER PRIMARY KEY, up INTEGER REFERENCES parent ON DELETE CASCADE)",
         "CREATE TABLE kept (id INTEGER PRIMARY KEY)",
         "CREATE TABLE keeping (id INTEGER PRIMARY KEY, up INTEGER REFERENCES kept)",
-        f"INSERT INTO t VALUES {', '.join(map(row, range(ROWS)))}",
+        f"INSERT INTO t SELECT n, n * 7 % 997, n * 7919 % {ROWS}, n % 2, n::TEXT FROM generate_series(0, {ROWS - 1}) n",
     ):
         session.execute(sql)
     for sql in (

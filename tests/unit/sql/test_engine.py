@@ -23,6 +23,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.relation.keys import CATALOG_END, row_prefix, table_record_key
 from mynode.sql.engine import ExecutionContext, PreparedStatement, SqlEngine
 from mynode.sql.plan.result import ColumnInfo
@@ -31,13 +32,19 @@ from mynode.values.types import Row, Value
 from tests.support.sql_database import SqlDatabase
 
 
-@pytest.fixture
-def database() -> SqlDatabase:
-    """With a table `t` of the rows (0, '0') to (1999, '1999')."""
+@pytest.fixture(scope="module")
+def filled() -> ReadView:
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)")
-    rows = ", ".join(f"({number}, '{number}')" for number in range(2_000))
-    database.execute(f"INSERT INTO t VALUES {rows}")
+    database.execute("INSERT INTO t SELECT n, n::TEXT FROM generate_series(0, 1999) AS n")
+    return database.view
+
+
+@pytest.fixture
+def database(filled: ReadView) -> SqlDatabase:
+    """With a table `t` of the rows (0, '0') to (1999, '1999')."""
+    database = SqlDatabase()
+    database.view = filled
     return database
 
 

@@ -59,17 +59,13 @@ def test_few_and_many_groups(groups: int) -> None:
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, g INTEGER, n INTEGER, s TEXT, p BOOLEAN)")
     expected: dict[int | None, list[tuple[int | None, str | None, bool]]] = {}
-    for start in range(0, 20_000, 2_000):
-        rows = []
-        for number in range(start, start + 2_000):
-            key = None if number % 101 == 0 else number % groups
-            n, s = (None if number % 5 == 0 else number % 1_000), (None if number % 7 == 0 else f"s{number % 13}")
-            expected.setdefault(key, []).append((n, s, number % 3 == 0))
-            rows.append((number, key, n, s, number % 3 == 0))
-        places = ", ".join(
-            f"(${5 * row + 1}, ${5 * row + 2}, ${5 * row + 3}, ${5 * row + 4}, ${5 * row + 5})" for row in range(2_000)
-        )
-        database.execute(f"INSERT INTO t VALUES {places}", tuple(value for row in rows for value in row))
+    for number in range(20_000):
+        n, s = (None if number % 5 == 0 else number % 1_000), (None if number % 7 == 0 else f"s{number % 13}")
+        expected.setdefault(None if number % 101 == 0 else number % groups, []).append((n, s, number % 3 == 0))
+    database.execute(
+        f"INSERT INTO t SELECT i, CASE WHEN i % 101 > 0 THEN i % {groups} END, CASE WHEN i % 5 > 0 THEN i % 1000 END,"
+        " CASE WHEN i % 7 > 0 THEN 's' || i % 13 END, i % 3 = 0 FROM generate_series(0, 19999) AS i"
+    )
     found = database.rows(
         "SELECT g, count(*), count(n), sum(n), min(n), max(s), sum(n) FILTER (WHERE p), max(p) FROM t GROUP BY g"
     )

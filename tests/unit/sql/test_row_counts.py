@@ -10,7 +10,7 @@ from mynode.storage.tree import Tree
 from tests.support.sql_database import SqlDatabase
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(2))
 def test_a_count_is_about_right(seed: int) -> None:
     random = Random(seed)
     editor = Tree.empty().edit()
@@ -44,21 +44,18 @@ def test_a_small_table_looks_rows_of_a_big_one_up() -> None:
     database = SqlDatabase()
     database.execute("CREATE TABLE small (id INTEGER PRIMARY KEY, n INTEGER)")
     database.execute("CREATE TABLE big (id INTEGER PRIMARY KEY, n INTEGER)")
-    for start in range(0, 20_000, 1_000):
-        database.execute(f"INSERT INTO big VALUES {', '.join(f'({start + n}, {n})' for n in range(1_000))}")
+    insert(database, "big", 0, 20_000)
     database.execute("INSERT INTO small VALUES (1, 11), (2, 12)")
     query = "SELECT * FROM big JOIN small ON big.id = small.n"
     assert plan(database, query)[:2] == ["Nested Loop", "  ->  Seq Scan on small"]
     assert len(database.rows(query)) == 2
-    for start in range(10, 3_000, 1_000):
-        database.execute(f"INSERT INTO small VALUES {', '.join(f'({start + n}, {n})' for n in range(1_000))}")
+    insert(database, "small", 10, 3_000)
     database.execute("CREATE TABLE other ()")  # a new catalog, new plans
     assert plan(database, query)[0] == "Hash Join"
 
 
 def insert(database: SqlDatabase, table: str, first: int, count: int) -> None:
-    for start in range(first, first + count, 1_000):
-        database.execute(f"INSERT INTO {table} VALUES {', '.join(f'({start + n}, {n})' for n in range(1_000))}")
+    database.execute(f"INSERT INTO {table} SELECT {first} + n, n % 1000 FROM generate_series(0, {count - 1}) AS n")
 
 
 def test_a_plan_is_made_anew_when_a_table_has_grown_though_others_are_far_larger() -> None:

@@ -16,6 +16,7 @@ from __future__ import annotations
 import errno
 import random
 from enum import Enum
+from itertools import repeat
 
 from mynode.base.disk import disk_error, read_fully, write_fully
 from mynode.base.errors import DiskError
@@ -73,8 +74,9 @@ class _Content:
     def sync(self) -> None:
         if self.resized:
             _resize(self.durable, len(self.cached))
-        for sector in self.dirty:
-            span = slice(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES)
+        is_one_run = self.dirty and max(self.dirty) - min(self.dirty) < len(self.dirty)
+        for first, count in [(min(self.dirty), len(self.dirty))] if is_one_run else zip(self.dirty, repeat(1)):
+            span = slice(first * SECTOR_BYTES, (first + count) * SECTOR_BYTES)
             self.durable[span] = self.cached[span][: max(0, len(self.durable) - span.start)]
         self.clean()
 
