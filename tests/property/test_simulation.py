@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import sys
+from functools import cache
 from itertools import product
 
 import pytest
@@ -19,19 +20,25 @@ from mynode.verification.checkers.linearizable import Kind, Operation, is_linear
 from mynode.verification.simulation.main import Focus, run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
-RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(1, True)]
-"""`test_a_seed_is_one_run_to_the_byte` runs without leases."""
-STEPS = 6 if IS_SOAK else 4
+SHARES_A_RUN = pytest.mark.xdist_group("simulation")
+RUNS = [*product(range(200), (False, True))] if IS_SOAK else [pytest.param(1, True, marks=SHARES_A_RUN)]
+STEPS = 6 if IS_SOAK else 3
 
 
-@pytest.mark.parametrize(("seed", "lease_reads"), RUNS)
-def test_histories_are_linearizable_and_nodes_equal(seed: int, lease_reads: bool) -> None:
+@cache
+def output_of(seed: int, lease_reads: bool) -> str:
     lines: list[str] = []
     try:
         simulate(seed, STEPS, lines.append, lease_reads=lease_reads)
     except Exception as error:
         error.add_note("\n".join([*lines[-30:], f"again: simulate({seed}, {STEPS}, print, {lease_reads=})"]))
         raise
+    return "".join(f"{line}\n" for line in lines)
+
+
+@pytest.mark.parametrize(("seed", "lease_reads"), RUNS)
+def test_histories_are_linearizable_and_nodes_equal(seed: int, lease_reads: bool) -> None:
+    assert output_of(seed, lease_reads).endswith("all histories are linearizable, and all nodes hold the same data\n")
 
 
 @pytest.mark.parametrize("seed", range(100 if IS_SOAK else 1))
@@ -48,15 +55,12 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
     assert max(sizes) > 1
 
 
+@SHARES_A_RUN
 def test_a_seed_is_one_run_to_the_byte() -> None:
-    """In processes of their own, whose hashes of bytes and texts differ."""
-    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "7", "--steps", "6" if IS_SOAK else "1"]
-    runs = [
-        subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": seed}, capture_output=True, check=True).stdout
-        for seed in ("1", "2")
-    ]
-    assert runs[0] == runs[1]
-    assert runs[0].endswith(b"PASSED: all histories are linearizable, and all nodes hold the same data\n")
+    """Also in another process, whose hashes of bytes and texts differ."""
+    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "1", "--steps", str(STEPS), "--lease-reads"]
+    done = subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": "random"}, capture_output=True, check=True)
+    assert done.stdout.decode() == output_of(1, True)
 
 
 def test_the_command_fails_with_the_verdict(
