@@ -69,14 +69,15 @@ async def until_it_is_being_built(client: Client) -> None:
 
 
 async def assert_index_and_table_agree(cluster: RealCluster) -> None:
-    by_index = "SELECT id, a FROM t WHERE a >= 0"
+    by_index = "SELECT id, a FROM t WHERE a = ?"
     by_table = "SELECT id, a FROM t WHERE a + 0 >= 0"
     for node_id in cluster.node_ids:
         async with mynode.trio.connect(str(cluster.plan.members[node_id])) as client:
-            plan = [row[0] for row in (await client.execute(f"EXPLAIN (COSTS OFF) {by_index}")).rows]
+            plan = [row[0] for row in (await client.execute(f"EXPLAIN (COSTS OFF) {by_index}", (1,))).rows]
             assert plan[0] == "Index Scan using t_a on t"
             assert (await client.execute(f"EXPLAIN (COSTS OFF) {by_table}")).rows[0][0] == "Seq Scan on t"
-            indexed, all_rows = [(await client.execute(query, timeout=60)).rows for query in (by_index, by_table)]
+            all_rows = (await client.execute(by_table, timeout=60)).rows
+            indexed = [row for a in {a for _, a in all_rows} for row in (await client.execute(by_index, (a,))).rows]
             assert len(all_rows) > ROWS / 2
             assert sorted(map(repr, indexed)) == sorted(map(repr, all_rows))
 

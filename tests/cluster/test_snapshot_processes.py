@@ -24,7 +24,7 @@ SETTINGS: dict[str, str | int] = {
     "tick_ms": 10,  # so that the log is kept for a silent node for six seconds only
     "heartbeat_ticks": 10,
     "election_ticks": 120,
-    "checkpoint_entries": 300,
+    "checkpoint_entries": 100,
     "log_segment_bytes": 512 * 1024,
 }
 VALUE = "v" * 8_000
@@ -68,19 +68,20 @@ async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_
             await insert(client, 0, 100)
             await cluster.wait_until_caught_up()
             await cluster.kill(down)
-            rows = 100
+            await insert(client, 100, 900)
+            rows = 1_000
             with trio.fail_after(120):
                 while min((await first_indexes(cluster)).values()) < 200:
-                    await insert(client, rows, 400)
-                    rows += 400
+                    for _ in range(20):  # The log is cut after a checkpoint.
+                        await client.execute("UPDATE t SET value = value WHERE id = 0")
             leader = await cluster.wait_for_leader()
             await cluster.start(down)
             await wait_for_a_part(cluster.plan.node_directory(down))
             await cluster.kill(down, leader)
             assert "snapshot installed" not in cluster.log(down), "the kill came in the middle"
             await cluster.start(down, leader)
-            await insert(client, rows, 200)
-            rows += 200
+            await insert(client, rows, 40)
+            rows += 40
         await cluster.wait_until_caught_up(timeout_s=120)
         assert (await first_indexes(cluster))[down] >= 200, "its log begins after a snapshot"
         for node_id in cluster.node_ids:
