@@ -150,6 +150,13 @@ async def test_a_race_gives_the_error_of_its_constraint(nursery, autojump_clock,
         assert await waiting.result() == (error if end == "COMMIT" else [])
 
 
+async def test_a_parent_that_repeatable_read_still_sees_is_a_conflict(nursery, autojump_clock):
+    async with users(nursery, *TABLE, CHILD, level="repeatable read") as (_, (a, b, _)):
+        await b("BEGIN", "SELECT FROM t")
+        await a("DELETE FROM t WHERE id = 1")
+        assert await b("INSERT INTO child VALUES (1)") == "40001"
+
+
 async def test_a_table_lock_stops_writers_but_not_readers(nursery, autojump_clock):
     async with users(nursery, *TABLE) as (_, (a, b, c)):
         await a("BEGIN", "LOCK TABLE t IN SHARE MODE")

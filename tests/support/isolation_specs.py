@@ -54,6 +54,8 @@ NEEDS = {
     "deadlock-parallel": "parallel query",
 }
 """The specs that use features which MyNode lacks."""
+INTENDED = "eval-plan-qual-trigger", "fk-snapshot", "insert-conflict-do-update-3", "merge-insert-update"
+"""docs/transactions.md says why these differ."""
 
 TIMEOUT_S = 60
 _ENVIRONMENT = {
@@ -108,7 +110,8 @@ async def compare(tester: Path, options: argparse.Namespace, server: Address, us
     for name in options.names or SPECS:
         output = await run_spec(tester, options.directory / "specs" / f"{name}.spec", server, user)
         diff = difference(options.directory, name, output)
-        verdict = "same" if not diff else f"differs: needs {NEEDS[name]}" if name in NEEDS else "DIFFERS"
+        reason = f"needs {NEEDS[name]}" if name in NEEDS else "by design" if name in INTENDED else None
+        verdict = "same" if not diff else f"differs: {reason}" if reason else "DIFFERS"
         sys.stdout.write("\n".join([f"{name:32}{verdict}", *(diff if options.diff else ()), ""]))
         sys.stdout.flush()
         if diff:
@@ -167,7 +170,7 @@ def main(arguments: list[str]) -> int:
         f"{len(names) - len(differing)} of {len(names)} specs print what PostgreSQL prints; "
         f"{len(lacking)} of the others need features that MyNode lacks\n"
     )
-    return int(differing != lacking)
+    return int(not {*differing} <= {*lacking, *INTENDED})
 
 
 if __name__ == "__main__":

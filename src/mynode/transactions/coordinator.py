@@ -35,6 +35,7 @@ from typing import Final, TypeVar
 
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, UNSTAGED_BYTES
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DeadlockError,
     ForeignKeyViolationError,
@@ -255,7 +256,7 @@ class Coordinator:
                 return self._without_locks(statement, answer, mark)
             transaction.writes.rollback_to(savepoint)
             if not self._may_restart(needs, granted):
-                raise self._why_not(work, granted)
+                raise self._why_not(work, needs, granted)
             if (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
                 locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
         self._keep(statement, needs, granted, has_failed=isinstance(answer, SqlError))
@@ -358,9 +359,10 @@ class Coordinator:
         if not needs.large <= self._large:  # Leave room for a few rows of other tables.
             self._large, self._room = self._large | needs.large, max(self._room, MAX_ROW_LOCKS // 16)
 
-    def _why_not(self, work: Callable[[Transaction], T], newest: ReadView) -> SqlError:
-        """The error of a statement whose rows have changed: a violated constraint if the change explains it."""
-        if self.keeps_view and self._reads_hold(newest):
+    def _why_not(self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
+        """The error of a statement whose rows have changed: a violated constraint if a new row explains it."""
+        is_deleted = any(newest.get(key) is None for key in with_pauses(needs.guard.reads.present))
+        if self.keeps_view and not is_deleted and self._reads_hold(newest):
             trial = self.transaction.for_statement(frozenset())
             trial.see(newest)
             if isinstance(answer := _answer(work, trial), UniqueViolationError | ForeignKeyViolationError):
