@@ -32,6 +32,10 @@ MAX_GROUPING_SETS: Final = 4_096
 MAX_IDENTIFIER_BYTES: Final = 63
 """PostgreSQL's NAMEDATALEN - 1. Longer names are truncated, as in PostgreSQL."""
 MAX_COLUMNS: Final = 1_600
+MAX_RANGE_CHARS: Final = 64 * KIB
+"""The text of one range."""
+MAX_RANGES: Final = 100_000
+"""The ranges of one multirange."""
 MAX_PARTITION_LEVELS: Final = 16
 """Tables from the root of a tree of partitions to a leaf."""
 MAX_INDEX_COLUMNS: Final = 32

@@ -175,6 +175,12 @@ class InvalidArgumentForWidthBucketError(SqlError):
     sqlstate = "2201G"
 
 
+class DataExceptionError(SqlError):
+    """A value is invalid in a way that has no code of its own, such as a range that ends before it begins."""
+
+    sqlstate = "22000"
+
+
 class NullValueNotAllowedError(SqlError):
     """NULL is not allowed here."""
 
@@ -335,6 +341,12 @@ class NotNullViolationError(SqlError):
 
 class UniqueViolationError(SqlError):
     sqlstate = "23505"
+
+
+class ExclusionViolationError(SqlError):
+    """Two rows conflict under an exclusion constraint."""
+
+    sqlstate = "23P01"
 
 
 class ForeignKeyViolationError(SqlError):

@@ -34,6 +34,8 @@ from typing import Any, Final, Protocol, runtime_checkable
 from mynode.values.datetimes import with_offset
 from mynode.values.documents import Json
 from mynode.values.intervals import interval_of
+from mynode.values.ranges import Multirange, Range
+from mynode.values.text import format_text
 from mynode.values.types import JSON, JSONB, Row, Value
 
 
@@ -133,7 +135,7 @@ def _(parameter: datetime) -> Value:
 
 def needs_change(type_name: str) -> bool:
     """Whether `as_python` changes the values of a column with this type."""
-    return type_name.endswith("[]") or type_name in (JSON.name, JSONB.name)
+    return type_name.endswith("[]") or "range" in type_name or type_name in (JSON.name, JSONB.name)
 
 
 def as_python(rows: Iterable[Row], columns: Collection[int]) -> list[Row]:
@@ -144,6 +146,8 @@ def as_python(rows: Iterable[Row], columns: Collection[int]) -> list[Row]:
 def _changed(value: Any) -> Any:
     if isinstance(value, Json):
         return value.text
+    if isinstance(value, Range | Multirange):
+        return format_text(value)
     return list(map(_changed, value)) if isinstance(value, tuple) else value
 
 

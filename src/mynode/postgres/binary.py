@@ -21,17 +21,21 @@ sign is 0x4000 and the scale 2: 0003 0001 4000 0002 0001 0929 1A2C.
 An array begins with 4-byte numbers: the number of dimensions, whether there are NULLs, the oid of the element type, and
 the length and first subscript of each dimension. Then each element follows as its length (-1 for NULL) and its bytes.
 A row begins with the number of its entries. Each entry is like an element, but follows the oid of its type.
+A range is a byte of flags, then the length and the bytes of each bound that it has. A multirange is the number of its
+ranges, then the length and the bytes of each.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
+from itertools import islice
 from math import prod
 from struct import Struct, error
 from typing import Any, Final
 
+from mynode.base.limits import MAX_RANGES
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
     InvalidBinaryRepresentationError,
@@ -40,9 +44,11 @@ from mynode.base.sql_errors import (
 from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, first_number
 from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, since_midnight, with_offset
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval
+from mynode.values.range_forms import between
+from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
 from mynode.values.time_zones import MAX_ZONE_HOURS
-from mynode.values.types import Value
+from mynode.values.types import SqlType, Value
 
 _EPOCH: Final = date(2000, 1, 1).toordinal()
 _EPOCH_TIME: Final = datetime(2000, 1, 1)
@@ -326,3 +332,56 @@ def decode_record(decoders: Sequence[Callable[[bytes], Value]], data: bytes) -> 
         offset += max(length, 0)
     of_size(data, offset)
     return tuple(entries)
+
+
+# --- ranges ----------------------------------------------------------------------------------------------------------
+
+_IS_EMPTY, _HAS_LOWER, _HAS_UPPER, _NO_LOWER, _NO_UPPER = 1, 2, 4, 8, 16
+
+
+def _counted(data: bytes) -> bytes:
+    return _INT32.pack(len(data)) + data
+
+
+def _all_counted(data: bytes) -> Iterator[bytes]:
+    offset = 0
+    while offset < len(data):
+        (length,) = _INT32.unpack(of_size(data[offset : offset + 4], 4))
+        yield of_size(data[offset + 4 : offset + 4 + length], length)
+        offset += 4 + length
+
+
+def encode_ranges(encode: Callable[[Any], bytes]) -> Callable[[Range | Multirange], bytes]:
+    """The encoder for ranges and multiranges. `encode` encodes a bound."""
+
+    def encode_all(value: Range | Multirange) -> bytes:
+        if isinstance(value, Multirange):
+            return _INT32.pack(len(value.parts)) + b"".join([_counted(encode_all(each)) for each in value.parts])
+        flags = _HAS_LOWER * value.includes_lower + _HAS_UPPER * value.includes_upper
+        flags += _NO_LOWER * (value.lower is None) + _NO_UPPER * (value.upper is None)
+        bounds = [_counted(encode(each)) for each in (value.lower, value.upper) if each is not None]
+        return b"".join([bytes((flags if value.low else _IS_EMPTY,)), *bounds])
+
+    return encode_all
+
+
+def decode_ranges(type_: SqlType, decode: Callable[[bytes], Value]) -> Callable[[bytes], Range | Multirange]:
+    """The decoder for a range or multirange type. It raises an `SqlError`."""
+
+    def decode_one(data: bytes) -> Range:
+        flags = of_size(data[:1], 1)[0]
+        are_given = [not flags & (_IS_EMPTY | missing) for missing in (_NO_LOWER, _NO_UPPER)]
+        bounds = list(islice(_all_counted(data[1:]), 3))
+        if len(bounds) != sum(are_given):
+            raise InvalidBinaryRepresentationError("incorrect binary data format of a range")
+        lower, upper = (decode(bounds.pop(0)) if is_given else None for is_given in are_given)
+        brackets = ("[" if flags & _HAS_LOWER else "(") + ("]" if flags & _HAS_UPPER else ")")
+        return EMPTY if flags & _IS_EMPTY else between(lower, upper, brackets)
+
+    def decode_many(data: bytes) -> Multirange:
+        parts = list(islice(_all_counted(data[4:]), MAX_RANGES + 1))
+        if data[:4] != _INT32.pack(len(parts)):
+            raise InvalidBinaryRepresentationError("incorrect binary data format of a multirange")
+        return united(map(decode_one, parts))
+
+    return decode_one if type_.multirange else decode_many

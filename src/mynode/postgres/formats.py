@@ -21,6 +21,7 @@ from mynode.postgres.replies import WireColumn
 from mynode.relation.catalog import FIRST_OID
 from mynode.session.api import ColumnInfo, TypeNames
 from mynode.values.inet import Inet
+from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
 from mynode.values.text import format_text, formatter, parse_text, text_parser
@@ -57,6 +58,7 @@ from mynode.values.types import (
     SqlType,
     Value,
     has_rows,
+    range_within,
     type_of_oid,
 )
 
@@ -141,6 +143,10 @@ def _binary(type_: SqlType) -> _Binary:
         return _Binary(_encode_object, binary.decode_oid)
     if type_.category is Category.ENUM:
         return _TEXT_BINARY
+    if type_.subtype is not None:  # A statement takes ranges only as texts.
+        bound = _binary((type_.subtype.subtype or type_.subtype).base)
+        encode_ranges, decode = binary.encode_ranges(bound.encode), binary.decode_ranges(type_, bound.decode)
+        return _Binary(encode_ranges, lambda data: format_range(decode(data), format_text))
     if type_.fields:
         entries = [(entry.oid, _binary(entry.base).encode) for _, entry in type_.fields]
         encode = binary.encode_record(entries)
@@ -267,7 +273,7 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     """
     if format_:
         return _binary(type_.base).decode
-    if type_.base in _AS_THEY_ARE:
+    if type_.base in _AS_THEY_ARE or range_within(type_):
         return _decode_text
     parse = text_parser(type_.base)
     return lambda data: parse(_decode_text(data))

@@ -26,6 +26,7 @@ from mynode.session.signals import UNASKED
 from mynode.values.documents import Json
 from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
+from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 from mynode.values.text import format_text
 from mynode.values.types import ObjectId
@@ -174,6 +175,8 @@ def _encode_value(value: Value) -> bytes:
             return delimited(_TEXT_FIELD, value.encode())
         case bytes():
             return delimited(_BLOB_FIELD, value)
+        case Range() | Multirange():
+            return delimited(_TEXT_FIELD, format_text(value).encode())
         case Decimal() | date() | time() | Interval() | UUID() | Inet() | Json() | ObjectId() | Record() | tuple():
             return delimited(_TEXT_FIELD, format_text(value).encode())
         case _:

@@ -25,6 +25,7 @@
 | JSON ↔ JSONB                                     | on assignment   | the canonical text; the same           |
 | JSONB → BOOLEAN, numbers                         | explicitly      | a document that is such a value        |
 | enumerated types → texts; texts → enumerated types | on assignment; explicitly | the label |
+| range → multirange                               | explicitly      | the same values                        |
 | array → array                                    | as their elements are | element by element               |
 | REGCLASS, REGTYPE … ↔ OID                        | implicitly      | the same number                        |
 """
@@ -58,6 +59,7 @@ from mynode.values.intervals import interval_of
 from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
 from mynode.values.portions import strip
+from mynode.values.ranges import Multirange
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record
 from mynode.values.text import format_text, formatter, parse_text, shortened, to_char_byte, to_name
@@ -100,6 +102,7 @@ from mynode.values.types import (
     SqlType,
     Value,
     has_rows,
+    range_within,
 )
 
 Converter: TypeAlias = Callable[..., Value]
@@ -340,9 +343,18 @@ def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None
     cast = _BY_TYPES.get((RECORD if source.fields else source, target))
     if cast is None and source.element is not None and target.element is not None:
         cast = _between_arrays(source, target)
+    if cast is None and (range_within(source) or range_within(target)):
+        cast = _of_ranges(source, target)
     if cast is None and (Category.ENUM in (source.category, target.category) or has_rows(source) or has_rows(target)):
         cast = _of_enum(source, target)
     return cast if cast is not None and cast.level <= level else None
+
+
+@lru_cache(_KEPT_CASTS)
+def _of_ranges(source: SqlType, target: SqlType) -> Cast | None:
+    if source.multirange and target.subtype is source:
+        return Cast(source, target, CastLevel.EXPLICIT, lambda value: Multirange(value.parts))
+    return _of_enum(source, target)
 
 
 @lru_cache(1_024)

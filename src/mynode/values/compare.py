@@ -16,6 +16,7 @@ from typing import Any, Final, TypeAlias
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.values.documents import Json
 from mynode.values.intervals import Interval
+from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 from mynode.values.types import FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
 
@@ -173,6 +174,8 @@ _HAS_EQUAL_FORMS: Final = frozenset((NUMERIC, REAL, FLOAT, INTERVAL, JSONB))
 def has_equal_forms(type_: SqlType) -> bool:
     """Whether values can be equal but not the same: 1.0 and 1.00, 0.0 and -0.0, `1 month` and `30 days`."""
     single = (type_.element or type_).base
+    if single.subtype is not None:
+        return has_equal_forms(single.subtype)
     return single in _HAS_EQUAL_FORMS or single.oid == RECORD.oid
 
 
@@ -192,6 +195,10 @@ def exact(value: object) -> Hashable:
             return value.text
         case Record():
             return value.names, exact(value.values)
+        case Range():
+            return value, exact(value.lower), exact(value.upper)
+        case Multirange():
+            return exact(value.parts)
         case tuple():
             return tuple(map(exact, with_pauses(value)))
     return value

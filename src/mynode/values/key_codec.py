@@ -25,6 +25,8 @@ of an encoding is a tag:
 | 0x88 | INTERVAL  | days + 2**31, 4 bytes; microseconds of the day, 8 bytes. A month has 30 days.  |
 | 0x90 | JSONB     | the bytes of `documents.Jsonb.order`                                           |
 | 0x98 | INET      | 4 or 16, 1 byte; the network; the length of the prefix, 1 byte; the address    |
+| 0xA0 | range     | its two cuts (`ranges`); 0x00 if it is empty                                   |
+| 0xA8 | multirange | its ranges, each as here, then 0x02                                           |
 | 0xF0 | NULL      | nothing (last in an ascending order)                                           |
 
 The classes of NUMERIC are 1 -Infinity, 2 negative, 3 zero, 4 positive, 5 Infinity, 6 NaN. A number is written as
@@ -68,6 +70,7 @@ from mynode.values.documents import Jsonb
 from mynode.values.inet import Inet
 from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
 from mynode.values.numeric_keys import INVERTED, encode_numeric
+from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 from mynode.values.types import Value
 
@@ -88,6 +91,8 @@ TIMETZ_TAG: Final = 0x80
 INTERVAL_TAG: Final = 0x88
 JSONB_TAG: Final = 0x90
 INET_TAG: Final = 0x98
+RANGE_TAG: Final = 0xA0
+MULTIRANGE_TAG: Final = 0xA8
 NULL_TAG: Final = 0xF0
 
 INTEGER_OFFSET: Final = 2**63
@@ -158,6 +163,10 @@ def encode_value(value: Value) -> bytes:
             return _JSONB + value.order
         case Record():
             return encode_value(value.values)
+        case Range(low, high):
+            return bytes((RANGE_TAG,)) + (low + high or b"\0")
+        case Multirange(parts):
+            return bytes((MULTIRANGE_TAG,)) + b"".join(map(encode_value, parts)) + bytes((_ARRAY_END,))
         case tuple():
             return _ARRAY + b"".join(map(encode_value, value)) + bytes((_ARRAY_END,))
     unreachable(f"{type(value).__name__} cannot be a key")

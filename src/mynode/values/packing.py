@@ -15,6 +15,8 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 9    | JSON        | its text in UTF-8                                                           |
 | 10   | JSONB       | its canonical text in UTF-8                                                 |
 | 11   | INET        | the length of the prefix, 1 byte; the address, 4 or 16 bytes                |
+| 30   | range       | a msgpack array: both bounds and its brackets; empty for the empty range    |
+| 31   | multirange  | a msgpack array with such an array for each range                           |
 
 An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
 stored on disk.
@@ -25,6 +27,7 @@ Decoding checks everything, and raises `ValueError` for other data.
 from __future__ import annotations
 
 import re
+import struct
 import threading
 import uuid
 from datetime import date, datetime, time
@@ -34,6 +37,7 @@ from typing import Final
 
 import msgpack
 
+from mynode.base.errors import MyNodeError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.values.datetimes import (
@@ -51,6 +55,8 @@ from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
 from mynode.values.numeric import INFINITY, MAX_SCALE, MAX_WHOLE_DIGITS, NAN, NEGATIVE_INFINITY, checked, format_numeric
+from mynode.values.range_forms import between, brackets_of
+from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
 from mynode.values.text import format_text
 from mynode.values.types import ObjectId, Value
@@ -66,6 +72,8 @@ INTERVAL_CODE: Final = 8
 JSON_CODE: Final = 9
 JSONB_CODE: Final = 10
 INET_CODE: Final = 11
+RANGE_CODE: Final = 30
+MULTIRANGE_CODE: Final = 31
 
 EXTENSION_TYPES: Final = frozenset((Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet))
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
@@ -114,11 +122,34 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(JSONB_CODE if isinstance(value, Jsonb) else JSON_CODE, value.text.encode())
         case Inet():
             return msgpack.ExtType(INET_CODE, bytes((value.bits,)) + value.address)
+        case Range():
+            return msgpack.ExtType(RANGE_CODE, pack(_range_fields(value) if value.low else ()))
+        case Multirange():
+            return msgpack.ExtType(MULTIRANGE_CODE, pack(list(map(_range_fields, value.parts))))
         case ObjectId():
             return value.name
         case Record():
             return format_text(value)
     raise TypeError(f"{type(value).__name__} is not a SQL value")
+
+
+def _range_fields(value: Range) -> tuple[Value, ...]:
+    return value.lower, value.upper, brackets_of(value)
+
+
+def _unpack_ranges(code: int, data: bytes) -> Range | Multirange:
+    def bound(inner: int, packed: bytes) -> Value:
+        if inner in (RANGE_CODE, MULTIRANGE_CODE):
+            raise ValueError("a range is not a bound")
+        return unpack_value(inner, packed)
+
+    fields = msgpack.unpackb(data, ext_hook=bound, use_list=False)
+    try:
+        if code == RANGE_CODE:
+            return between(*fields) if fields else EMPTY
+        return united(between(*each) for each in fields)
+    except (MyNodeError, TypeError, LookupError, struct.error, RecursionError):
+        raise ValueError("invalid bounds of a range") from None
 
 
 class _Packers(threading.local):
@@ -145,6 +176,8 @@ def unpack_value(code: int, data: bytes) -> Value:
     """The inverse of `pack_value`, which is msgpack's `ext_hook`."""
     if code in (JSON_CODE, JSONB_CODE):
         return (Jsonb if code == JSONB_CODE else Json)(data.decode())
+    if code in (RANGE_CODE, MULTIRANGE_CODE):
+        return _unpack_ranges(code, data)
     if code == INET_CODE and data:
         return Inet.of(data[1:], data[0])
     try:

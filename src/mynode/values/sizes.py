@@ -9,13 +9,15 @@ from typing import Any, Final
 from msgspec.msgpack import Ext
 
 from mynode.values.documents import Json, Jsonb
+from mynode.values.ranges import Multirange
 from mynode.values.records import Record
 from mynode.values.types import Row
 
 _SAMPLED: Final = 16
 _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
-_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record, tuple, Ext))
+_RANGE_BYTES: Final = 250
+_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record, Multirange, tuple, Ext))
 
 
 def estimated_bytes(rows: Sequence[Row]) -> int:
@@ -35,6 +37,8 @@ def value_bytes(value: Any) -> int:
     """The size of a value. An array's size is estimated from two of its elements."""
     if isinstance(value, Record):
         return estimated_bytes((value.values,))
+    if isinstance(value, Multirange):
+        return len(value.parts) * _RANGE_BYTES
     if isinstance(value, tuple) and value:
         ends = (value[0], value[-1])[: len(value)]
         return len(value) * (8 + sum(map(value_bytes, ends)) // len(ends))

@@ -31,6 +31,8 @@ from mynode.values.intervals import Interval
 from mynode.values.json_paths import parse_path
 from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import portions, strip
+from mynode.values.range_forms import format_range, parse_range
+from mynode.values.ranges import Multirange, Range
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record, format_record, split_record
 from mynode.values.styles import styles
@@ -131,6 +133,12 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
     if target.category is Category.ENUM and text not in target.labels:
         raise InvalidTextRepresentationError(f'invalid input value for enum {target}: "{shortened(text)}"')
     if parse is None:
+        if target.subtype is not None:
+            found = parse_range(text, target, lambda bound, type_: parse_text(bound, type_, now))
+            if found is None:
+                kind = "range" if target.multirange else "multirange"
+                raise InvalidTextRepresentationError(f'malformed {kind} literal: "{shortened(text)}"')
+            return found
         if target.fields:
             entries = zip(split_record(text, len(target.fields)), target.fields, strict=True)
             values = [None if entry is None else parse_text(entry, type_, now) for entry, (_, type_) in entries]
@@ -212,6 +220,8 @@ def format_text(value: Value) -> str:
             return str(value)
         case Record():
             return format_record(value, format_text)
+        case Range() | Multirange():
+            return format_range(value, format_text)
         case tuple():
             return format_array(value, format_text)
     unreachable(f"no text form of {type(value).__name__}")

@@ -28,6 +28,7 @@
 | JSONPATH    | str, in canonical form    | jsonpath                             |                                     |
 | CHAR_BYTE   | str of one character      | "char"                               | only in double quotes               |
 | REGCLASS …  | ObjectId                  | regclass, regtype, regproc …         |                                     |
+| INT4RANGE … | ranges.Range, Multirange  | int4range, int4multirange …          |                                     |
 | UNKNOWN     | None or str               | unknown                              | not: NULL, 'a literal', a parameter |
 
 Each type has an array type, `array_of(type)` (see `arrays`).
@@ -53,6 +54,7 @@ from functools import cache, lru_cache
 from typing import Any, Final, TypeAlias
 from weakref import WeakValueDictionary
 
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     InvalidParameterValueError,
@@ -63,6 +65,7 @@ from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet
 from mynode.values.intervals import FIELDS, FULL_PRECISION, Interval
+from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 
 
@@ -98,6 +101,8 @@ Value: TypeAlias = (
     | Json
     | ObjectId
     | Record
+    | Range
+    | Multirange
     | tuple[Any, ...]
     | None
 )
@@ -133,6 +138,7 @@ class Category(Enum):
     ARRAY = "A"
     ENUM = "E"
     NETWORK = "I"
+    RANGE = "R"
     OTHER = "U"
     UNKNOWN = "X"
 
@@ -151,6 +157,8 @@ class SqlType:
         element: the type of the elements, if this is an array type.
         labels: an enumerated type's values, in order. They are texts everywhere else.
         fields: the names and types of the entries, if this is a row type.
+        subtype: the type of the bounds of a range type, or of the ranges of a multirange type.
+        multirange: for a range type, the name and both oids of its multirange type.
     """
 
     name: str
@@ -164,6 +172,8 @@ class SqlType:
     element: SqlType | None = None
     labels: tuple[str, ...] = ()
     fields: tuple[tuple[str, SqlType], ...] = ()
+    subtype: SqlType | None = None
+    multirange: tuple[str, int, int] | None = None
 
     def __str__(self) -> str:
         """The name in messages. A CHAR of any length is a `character`."""
@@ -292,7 +302,7 @@ def is_stored(type_: SqlType) -> bool:
     """Whether columns of tables can have the type."""
     single = type_.element or type_
     return (
-        single.category is Category.ENUM
+        single.category in (Category.ENUM, Category.RANGE)
         or is_composite(single)
         or (single.base in STORED_TYPES and type_ not in VECTORS)
     )
@@ -347,8 +357,6 @@ _BY_NAME: Final = {name: sql_type for sql_type, names in _NAMES.items() for name
 _BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGISTERED, *VECTORS, UNKNOWN, VOID)}
 _VARCHAR: Final = frozenset(("VARCHAR", "CHARACTER VARYING", "CHAR VARYING"))
 _CHAR: Final = frozenset(("CHAR", "CHARACTER"))
-TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))
-"""All names that `type_named` accepts."""
 _TEXT_FORM: Final = re.compile(
     r'(_?[A-Z0-9" ]+?)(?:\((\d+(?:,\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII
 )
@@ -461,12 +469,12 @@ _BY_OID.update({array.oid: array for array in ARRAYS})
 
 
 _ENUMS: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()
-"""All enumerated and composite types in use and their arrays, so that there is only one object for each."""
+"""All enumerated, composite and range types in use and their arrays, so that there is only one object for each."""
 
 
 def _only_one(enum: SqlType) -> SqlType:
     single = enum.element or enum
-    return _ENUMS.setdefault((enum.name, enum.oid, single.labels, single.fields), enum)
+    return _ENUMS.setdefault((enum.name, enum.oid, single.labels, single.fields, single.subtype), enum)
 
 
 def enum_type(name: str, oid: int, array_oid: int, labels: tuple[str, ...]) -> SqlType:
@@ -488,7 +496,7 @@ def array_of(element: SqlType) -> SqlType | None:
     """The array type for this element type, if there is one. The number of dimensions is not part of the type."""
     if element.element is not None:
         return element
-    if element.category is Category.ENUM or is_composite(element):
+    if element.category in (Category.ENUM, Category.RANGE) or is_composite(element):
         return _only_one(_array_of(element))
     if element.fields:
         return _array_of_rows(element)
@@ -501,6 +509,44 @@ def array_of(element: SqlType) -> SqlType | None:
 @lru_cache(_KEPT_RECORDS)
 def _array_of_rows(element: SqlType) -> SqlType:
     return SqlType("record[]", RECORD.array_oid, category=Category.ARRAY, element=element)
+
+
+# --- ranges ----------------------------------------------------------------------------------------------------------
+
+
+def range_type(name: str, oid: int, array_oid: int, subtype: SqlType, multirange: tuple[str, int, int]) -> SqlType:
+    """A range type. The same arguments return the same object."""
+    return _only_one(SqlType(name, oid, array_oid, category=Category.RANGE, subtype=subtype, multirange=multirange))
+
+
+def multirange_of(single: SqlType) -> SqlType:
+    """The multirange type of a range type."""
+    name, oid, array_oid = single.multirange or unreachable(f"{single} is a range type")
+    return _only_one(SqlType(name, oid, array_oid, category=Category.RANGE, subtype=single))
+
+
+def range_within(type_: SqlType) -> SqlType | None:
+    """The range type itself, or that of a multirange type or of an array of either; None for other types."""
+    single = type_.element or type_
+    return single if single.multirange else single.subtype
+
+
+INT4RANGE: Final = range_type("int4range", 3904, 3905, INTEGER, ("int4multirange", 4451, 6150))
+INT8RANGE: Final = range_type("int8range", 3926, 3927, BIGINT, ("int8multirange", 4536, 6157))
+DATERANGE: Final = range_type("daterange", 3912, 3913, DATE, ("datemultirange", 4535, 6155))
+RANGES: Final = (
+    *(INT4RANGE, INT8RANGE, DATERANGE),
+    range_type("numrange", 3906, 3907, NUMERIC, ("nummultirange", 4532, 6151)),
+    range_type("tsrange", 3908, 3909, TIMESTAMP, ("tsmultirange", 4533, 6152)),
+    range_type("tstzrange", 3910, 3911, TIMESTAMPTZ, ("tstzmultirange", 4534, 6153)),
+)
+"""The built-in range types."""
+RANGE_NAMES: Final = {each.name: each for single in RANGES for each in (single, multirange_of(single))}
+"""The same and their multirange types. Each name is also that of a constructor."""
+_BY_NAME.update({name.upper(): each for name, each in RANGE_NAMES.items()})
+_BY_OID.update({each.oid: each for single in RANGE_NAMES.values() for each in (single, array_of(single)) if each})
+TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))
+"""All names that `type_named` accepts."""
 
 
 # --- Python values ---------------------------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.functions.conversions import cast_function, is_same_value, restricting_function
+from mynode.sql.functions.conversions import cast_function, is_same_value, reads_times, restricting_function
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
@@ -17,7 +17,7 @@ from mynode.values.casts import CastLevel, find_cast
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.text import parse_text
-from mynode.values.types import INTERVAL, REGISTERED, TEXT, UNKNOWN, Category, SqlType
+from mynode.values.types import INTERVAL, REGISTERED, TEXT, UNKNOWN, SqlType
 
 
 def coerce(
@@ -64,7 +64,7 @@ def _converted(
         return expression
     if isinstance(expression, Constant) and expression.type is UNKNOWN and expression.value is not None:
         text = str(expression.value)
-        if target.category is not Category.TIME or not names_now(text):
+        if not reads_times(target) or not names_now(text):
             return Constant(parse_text(text, target), target)
         expression, level = Constant(text, TEXT), CastLevel.EXPLICIT  # 'today' must be converted when the plan runs
     if isinstance(expression, Constant) and expression.value is None:

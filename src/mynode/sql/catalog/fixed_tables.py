@@ -12,15 +12,35 @@ from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.index_methods import CLASSES, METHODS, OperatorClass, inverted_class
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.system_tables import PG_CATALOG
-from mynode.sql.catalog.types import COLLATIONS, DEFAULT_COLLATION, conversion_functions, pseudo_type_rows, type_rows
-from mynode.sql.catalog.user_types import label_rows, user_type_rows
+from mynode.sql.catalog.types import (
+    COLLATIONS,
+    DEFAULT_COLLATION,
+    conversion_functions,
+    facts_of,
+    kind_of,
+    pseudo_type_rows,
+    type_rows,
+)
+from mynode.sql.catalog.user_types import label_rows, user_type_rows, user_types
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.conversions import is_same_value
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.registry import AGGREGATES, FUNCTIONS
 from mynode.values.arrays import Vector
 from mynode.values.casts import CastLevel, find_cast
-from mynode.values.types import ANY, ARRAYS, REGISTERED, STORED_TYPES, TEXTS, ObjectId, Row, SqlType
+from mynode.values.types import (
+    ANY,
+    ARRAYS,
+    RANGE_NAMES,
+    RANGES,
+    REGISTERED,
+    STORED_TYPES,
+    TEXTS,
+    ObjectId,
+    Row,
+    SqlType,
+    Value,
+)
 
 HEAP: Final = 2
 BTREE: Final = METHODS["btree"]
@@ -42,6 +62,7 @@ _OPERATOR_CLASSES: Final = (
     *((10003, "bool_ops", 424, 16, True), (10004, "bpchar_ops", 426, 1042, True), (10006, "bytea_ops", 428, 17, True)),
     *((10007, "char_ops", 429, 18, True), (10012, "float4_ops", 1970, 700, True), (10028, "name_ops", 1994, 19, True)),
     *((10044, "varchar_ops", 1994, 25, False), (10065, "uuid_ops", 2968, 2950, True)),
+    *((10076, "range_ops", 3901, 3831, True), (10080, "multirange_ops", 4199, 4537, True)),
 )
 """The operator classes of B-trees: oid, name, family, type, and whether it is the default for the type."""
 _CLASS_OF_NAME: Final = {name: oid for oid, name, *_ in _OPERATOR_CLASSES}
@@ -63,6 +84,8 @@ _FAMILIES: Final = {
     2095: "text_pattern_ops",
     2097: "bpchar_pattern_ops",
     2968: "uuid_ops",
+    3901: "range_ops",
+    4199: "multirange_ops",
 }
 
 
@@ -70,6 +93,8 @@ def operator_class(method: str, type_: SqlType, declared: str | None) -> int:
     """The oid of the declared operator class, or of the default for this type."""
     if (inverted := inverted_class(method, type_, declared)) is not None:
         return inverted.oid
+    if type_.subtype is not None:
+        return _CLASS_OF_NAME["range_ops" if type_.multirange else "multirange_ops"]
     if declared in _CLASS_OF_NAME:
         return _CLASS_OF_NAME[declared]
     return _OF_ARRAYS if type_.base in ARRAYS else _CLASS_OF_TYPE.get(type_.oid, _OF_TEXTS)
@@ -96,9 +121,24 @@ def _operator_families(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:
-    yield from ((*row, _CATALOG, OWNER, "b", True, ",", -1, 0, False, None, None, 0) for row in type_rows())
+    kinds: dict[Value, str] = {each.oid: kind_of(each) for each in RANGE_NAMES.values()}
+    for row in type_rows():
+        yield *row, _CATALOG, OWNER, kinds.get(row[0], "b"), True, ",", -1, 0, False, None, None, 0
     yield from ((*row, _CATALOG, OWNER, "p", True, ",", -1, 0, False, None, None, 0) for row in pseudo_type_rows())
     yield from user_type_rows(objects)
+
+
+def _ranges(objects: CatalogObjects) -> Iterator[Row]:
+    for single in (*RANGES, *(each.type for _, each in user_types(objects.catalog) if not each.is_domain)):
+        if single.subtype is not None and single.multirange is not None:
+            bound = single.subtype
+            yield (
+                single.oid,
+                bound.oid,
+                single.multirange[1],
+                facts_of(bound).collation,
+                operator_class("btree", bound, None),
+            )
 
 
 def _functions(_: CatalogObjects) -> Iterator[Row]:
@@ -180,6 +220,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "typbasetype typnotnull typdefaultbin typdefault typrelid",
         _types,
     ),
+    "pg_catalog.pg_range": Filling("rngtypid rngsubtype rngmultitypid rngcollation rngsubopc", _ranges),
     "pg_catalog.pg_enum": Filling("oid enumtypid enumsortorder enumlabel", label_rows),
     "pg_catalog.pg_proc": Filling(
         "oid proname prokind proisstrict proretset provolatile pronargs prorettype proargtypes prosrc pronamespace "

@@ -15,13 +15,16 @@ from mynode.values.types import (
     INTERVAL,
     NAME,
     OID,
+    RANGE_NAMES,
     RECORD,
     TEXTS,
     Category,
     ObjectId,
     Row,
     SqlType,
+    array_of,
     interval_name,
+    range_within,
     type_of_oid,
 )
 
@@ -66,6 +69,8 @@ regrole 4096 v i p regrolein 4098 regroleout 4092 regrolerecv 4094 regrolesend 4
 functions for input and output as text and as bytes, with their oids."""
 _OF_ENUMS: Final = "enum_in 3504 enum_out 3505 enum_recv 3532 enum_send 3533"
 _OF_ROWS: Final = "record_in 2290 record_out 2291 record_recv 2402 record_send 2403"
+_OF_RANGES: Final = "range_in 3834 range_out 3835 range_recv 3836 range_send 3837"
+_OF_MULTIRANGES: Final = "multirange_in 4231 multirange_out 4232 multirange_recv 4233 multirange_send 4234"
 _OF_ARRAYS: Final = "array_in 750 array_out 751 array_recv 2400 array_send 2401"
 
 DEFAULT_COLLATION: Final = 100
@@ -114,7 +119,26 @@ def type_facts() -> Mapping[int, TypeFacts]:
         if array is not None:
             alignment = "d" if alignment == "d" else "i"
             found[array.oid] = TypeFacts(f"_{name}", array, False, alignment, "x", _functions(_OF_ARRAYS.split()))
+    for single in RANGE_NAMES.values():
+        found |= {each.oid: _of_ranges(each, found) for each in (single, array_of(single)) if each}
     return found
+
+
+def _of_ranges(type_: SqlType, known: Mapping[int, TypeFacts]) -> TypeFacts:
+    """The facts about a range or multirange type, or about its array."""
+    bound = known.get(((range_within(type_) or type_).subtype or type_).oid)
+    name = type_.name if type_.element is None else f"_{type_.element.name}"
+    functions = _OF_ARRAYS if type_.element else _OF_RANGES if type_.multirange else _OF_MULTIRANGES
+    return TypeFacts(
+        name, type_, False, "d" if bound and bound.alignment == "d" else "i", "x", _functions(functions.split())
+    )
+
+
+def kind_of(type_: SqlType) -> str:
+    """`pg_type.typtype` of a type that is not a domain."""
+    if type_.subtype is not None:
+        return "r" if type_.multirange else "m"
+    return "e" if type_.category is Category.ENUM else "c" if type_.fields else "b"
 
 
 PSEUDO_TYPES: Final = {
@@ -130,6 +154,8 @@ PSEUDO_TYPES: Final = {
     2287: ("_record", -1, "P"),
     2776: ("anynonarray", 4, "P"),
     3500: ("anyenum", 4, "P"),
+    3831: ("anyrange", -1, "P"),
+    4537: ("anymultirange", -1, "P"),
     5077: ("anycompatible", 4, "P"),
     5078: ("anycompatiblearray", -1, "P"),
     5079: ("anycompatiblenonarray", 4, "P"),
@@ -146,14 +172,15 @@ def pseudo_type_rows() -> Iterator[Row]:
         yield oid, name, length, length > 0, category, False, *related, *_as_objects(functions), "i", "p", 0
 
 
-_WITH_MODIFIERS: Final = ("array", "bpchar", "interval", "numeric", "time", "varchar")
-_CSTRING, _INTERNAL, _ANY_ENUM = 2275, 2281, 3500
+_WITH_MODIFIERS: Final = ("array", "bpchar", "interval", "multirange", "numeric", "range", "time", "varchar")
+_CSTRING, _INTERNAL, _ANY_ENUM, _ANY_RANGE, _ANY_MULTIRANGE = 2275, 2281, 3500, 3831, 4537
 
 
 def conversion_functions() -> dict[int, tuple[str, tuple[int, ...], int]]:
     """The functions that read and write values, by their oids: the name, and the types of parameters and result."""
     of_types = {facts.functions: oid for oid, facts in type_facts().items()}
     of_types |= {_functions(_OF_ARRAYS.split()): ANY_ARRAY.oid, _functions(_OF_ENUMS.split()): _ANY_ENUM}
+    of_types |= {_functions(_OF_RANGES.split()): _ANY_RANGE, _functions(_OF_MULTIRANGES.split()): _ANY_MULTIRANGE}
     found: dict[int, tuple[str, tuple[int, ...], int]] = {}
     for functions, type_ in of_types.items():
         more = (
@@ -178,6 +205,8 @@ def facts_of(type_: SqlType) -> TypeFacts:
     known = type_facts().get(type_.oid)
     if known is not None:
         return known
+    if range_within(type_) is not None:
+        return _of_ranges(type_, type_facts())
     if type_.element is not None:
         return TypeFacts(f"_{type_.element.name}", type_, False, "i", "x", _functions(_OF_ARRAYS.split()))
     if type_.fields:
@@ -202,9 +231,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
             ),
             *(
                 element,
-                type_.array_oid
-                if type_.category is Category.ENUM or type_.fields or type_.array_oid in type_facts()
-                else 0,
+                type_.array_oid if kind_of(type_) != "b" or type_.array_oid in type_facts() else 0,
                 *functions,
                 facts.alignment,
                 facts.storage,

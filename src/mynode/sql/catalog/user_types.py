@@ -8,7 +8,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Check, Schema, UserType
 from mynode.sql.catalog.definitions import stored_text, with_type
 from mynode.sql.catalog.objects import CatalogObjects, checksum_oids
-from mynode.sql.catalog.types import type_rows
+from mynode.sql.catalog.types import kind_of, type_rows
 from mynode.values.types import Row, array_of
 
 
@@ -32,7 +32,7 @@ def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
             yield (
                 *row,
                 *home,
-                "c" if relation else "e",
+                kind_of(type_.type),
                 True,
                 ",",
                 -1,

@@ -36,6 +36,7 @@ from mynode.sql.binding.dependencies import (
 )
 from mynode.sql.binding.names import cascade_notices, resolve_type, shown
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.functions.conversions import reads_times
 from mynode.sql.schema.defining import stored_form
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
@@ -43,7 +44,6 @@ from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import string_literal
 from mynode.values.datetime_texts import names_now
 from mynode.values.text import parse_text
-from mynode.values.types import Category
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
 
@@ -104,7 +104,7 @@ def _fixed(definition: Definition, now: datetime) -> str:
         match node:
             case ast.Cast(ast.StringLiteral(text, position), name) if names_now(text) and name.schema is None:
                 type_ = resolve_type(name).base
-                if type_.category is Category.TIME:
+                if reads_times(type_):
                     edits[position] = string_literal(stored_form(parse_text(text, type_, now)))
     return edited(definition.text, edits)
 

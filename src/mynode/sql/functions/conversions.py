@@ -36,7 +36,7 @@ def cast_function(cast: Cast) -> Function:
     name = f"{CAST_SYMBOL}{cast.target}"
     if cast.target in REGISTERED:
         return Function(name, (cast.source,), cast.target, object_reader(cast.target, cast.source), takes_context=True)
-    if cast.source in TEXTS and cast.target.category is Category.TIME:
+    if cast.source in TEXTS and reads_times(cast.target):
         return Function(name, (cast.source,), cast.target, _time_reader(cast.target), takes_context=True)
     if cast.source is TIME and cast.target is TIMETZ:
         return Function(name, (TIME,), TIMETZ, _in_session_zone_now, takes_context=True)
@@ -63,6 +63,11 @@ def is_same_value(cast: Cast) -> bool:
     if cast.source in VECTORS:
         return cast.target.element is cast.source.element
     return cast.source in TEXTS and cast.target in (TEXT, VARCHAR)
+
+
+def reads_times(type_: SqlType) -> bool:
+    """Whether the text of a value can be or contain a word such as `today`."""
+    return type_.category is Category.TIME or (type_.subtype is not None and reads_times(type_.subtype))
 
 
 def _time_reader(target: SqlType) -> Implementation:

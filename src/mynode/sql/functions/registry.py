@@ -25,8 +25,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from difflib import get_close_matches
 from functools import lru_cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionError
 from mynode.sql.functions.advisory_locks import ADVISORY_LOCKS
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
@@ -80,6 +81,7 @@ from mynode.values.types import (
     BIGINT,
     FLOAT,
     INTEGER,
+    RANGE_NAMES,
     REAL,
     SAME_AS_TEXT,
     TEXT,
@@ -89,6 +91,7 @@ from mynode.values.types import (
     SqlType,
     array_of,
     has_rows,
+    range_within,
 )
 
 
@@ -141,10 +144,16 @@ FUNCTIONS: Final = (
 )
 _OPERATORS: Final = _by_name(function for function in FUNCTIONS if function.is_operator)
 _FUNCTIONS: Final = _by_name(function for function in FUNCTIONS if not function.is_operator)
+if TYPE_CHECKING:
+    from mynode.sql.functions import ranges
+else:
+    ranges = LateModule("mynode.sql.functions.ranges", "range types")
+
+_RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
 _CACHED_CHOICES: Final = 4_096
 
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES)
-_AGGREGATE_NAMES: Final = ORDERED_SETS | {aggregate.name for aggregate in AGGREGATES}
+_AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | {aggregate.name for aggregate in AGGREGATES}
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
 
 
@@ -192,7 +201,7 @@ def undefined_function(name: str, types: Sequence[SqlType], position: int) -> Un
 
 
 def is_function(name: str) -> bool:
-    return name in _FUNCTIONS
+    return name in _FUNCTIONS or name in RANGE_NAMES
 
 
 def is_aggregate(name: str) -> bool:
@@ -211,6 +220,11 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
     given = arguments[0] if arguments else None
     if name == "array_agg" and given is not None and (given.fields or given.labels):
         return array_agg_of(given)
+    if given is not None and (single := range_within(given)) is not None and len(arguments) == 1:
+        if name in _RANGE_AGGREGATES and given.element is None:
+            return ranges.aggregate_of(name, given, single)
+        if name == "array_agg" and given.element is None:
+            return array_agg_of(given)
     if name in ("min", "max") and given is not None and given.labels:
         return extreme_of_enum(name, given)
     for wanted in (given, TEXT if given in (UNKNOWN, *SAME_AS_TEXT) else None):
@@ -235,7 +249,7 @@ def _operators_for(symbol: str, types: tuple[SqlType, ...], untyped_parameter: b
     enum = next((type_ for type_ in types if type_.category is Category.ENUM), None)
     if enum is not None and len(types) == 2 and all(type_ in (enum, UNKNOWN) for type_ in types):
         return comparisons_of_enum(symbol, enum)
-    candidates = _candidates(_OPERATORS[symbol], symbol, types)
+    candidates = _candidates(_OPERATORS.get(symbol, ()), symbol, types)
     types = tuple(map(_plain, types))
     if len(types) == 2 and REAL in types and types[0].category is types[1].category:
         types = types if types[0] is types[1] else (FLOAT, FLOAT)
@@ -256,6 +270,9 @@ def _functions_for(name: str, types: tuple[SqlType, ...], untyped_parameter: boo
 
 def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) -> Sequence[Function]:
     """The functions with this name, including those that are made for each row type and enumerated type."""
+    named = (RANGE_NAMES[name],) if name in RANGE_NAMES else types
+    if (of_ranges := next(filter(None, map(range_within, named)), None)) is not None:
+        known = (*known, *ranges.functions_of(of_ranges).get(name, ()))
     single = next((type_.element or type_ for type_ in types if has_rows(type_) or has_labels(type_)), None)
     if single is None:
         return known

@@ -11,7 +11,7 @@ from typing import Final
 
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
-from mynode.values.types import ANY, FLOAT, TEXTS, TIME, TIMESTAMPTZ, TIMETZ, Category
+from mynode.values.types import ANY, FLOAT, TEXTS, TIME, TIMESTAMPTZ, TIMETZ, Category, range_within
 
 _NOT_IMMUTABLE: Final = frozenset(
     (
@@ -32,6 +32,8 @@ def is_immutable(function: Function) -> bool:
     if function.volatile or function.takes_context or name in _NOT_IMMUTABLE or name.startswith(("pg_", "has_")):
         return False
     is_cast = name.startswith(CAST_SYMBOL)
+    if any(map(range_within, used)):
+        return not is_cast or used.isdisjoint(TEXTS)
     if TIMESTAMPTZ in used:  # it depends on the session's time zone, unless a zone is given or none is needed
         needs_zone = is_cast or name == "age" or set(function.parameters) not in ({TIMESTAMPTZ}, {FLOAT})
         return name == "timezone" or not needs_zone

@@ -35,7 +35,7 @@ from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.text import format_text
-from mynode.values.types import REGCLASS, Category, Value
+from mynode.values.types import REGCLASS, Category, SqlType, Value
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
 
@@ -83,11 +83,17 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
             type_, text = REGCLASS if id(node) in relations else value.type, node.value
             if type_ is REGCLASS:
                 text = _full_name(text, new)
-            elif (type_.element or type_).category not in _READ_BY_SETTINGS:
+            elif _innermost(type_).category not in _READ_BY_SETTINGS:
                 continue
             elif isinstance(value, Constant):
                 text = stored_form(value.value)
             yield node.position, string_literal(text) + ("" if id(node) in typed else f"::{type_.name}")
+
+
+def _innermost(type_: SqlType) -> SqlType:
+    """The type of an array's elements or of a range's bounds."""
+    inner = type_.element or type_.subtype
+    return type_ if inner is None else _innermost(inner)
 
 
 def stored_form(value: Value) -> str:
