@@ -237,6 +237,18 @@ class InvalidArgumentForPowerError(SqlError):
     sqlstate = "2201F"
 
 
+class ZeroLengthStringError(SqlError):
+    """A text is empty where that is not allowed."""
+
+    sqlstate = "2200F"
+
+
+class ExternalRoutineError(SqlError):
+    """A function of an extension cannot do what it is asked to."""
+
+    sqlstate = "39000"
+
+
 class InvalidEscapeSequenceError(SqlError):
     """A LIKE pattern ends with its escape character, or the escape is longer than one character."""
 

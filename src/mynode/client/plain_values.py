@@ -31,12 +31,13 @@ from decimal import Decimal
 from functools import partial, singledispatch
 from typing import Any, Final, Protocol, runtime_checkable
 
+from mynode.values.citext import Citext
 from mynode.values.datetimes import with_offset
 from mynode.values.documents import Json
 from mynode.values.intervals import interval_of
 from mynode.values.ranges import Multirange, Range
 from mynode.values.text import format_text
-from mynode.values.types import JSON, JSONB, Row, Value
+from mynode.values.types import CITEXT, JSON, JSONB, Row, Value
 
 
 @singledispatch
@@ -135,16 +136,16 @@ def _(parameter: datetime) -> Value:
 
 def needs_change(type_name: str) -> bool:
     """Whether `as_python` changes the values of a column with this type."""
-    return type_name.endswith("[]") or "range" in type_name or type_name in (JSON.name, JSONB.name)
+    return type_name.endswith("[]") or "range" in type_name or type_name in (JSON.name, JSONB.name, CITEXT.name)
 
 
 def as_python(rows: Iterable[Row], columns: Collection[int]) -> list[Row]:
-    """A result's rows with arrays as lists, and JSON as text. `columns` has the index of each column to change."""
+    """A result's rows with arrays as lists, and JSON and CITEXT as text. `columns` are the ordinals to change."""
     return [tuple([_changed(value) if index in columns else value for index, value in enumerate(row)]) for row in rows]
 
 
 def _changed(value: Any) -> Any:
-    if isinstance(value, Json):
+    if isinstance(value, Json | Citext):
         return value.text
     if isinstance(value, Range | Multirange):
         return format_text(value)

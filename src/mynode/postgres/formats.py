@@ -24,7 +24,7 @@ from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
-from mynode.values.text import format_text, formatter, parse_text, text_parser
+from mynode.values.text import format_text, formatter, late_types, parse_text, text_parser
 from mynode.values.types import (
     BOOLEAN,
     BYTEA,
@@ -37,6 +37,7 @@ from mynode.values.types import (
     JSON,
     JSONB,
     JSONPATH,
+    LATE_TYPES,
     NUMERIC,
     OID,
     REAL,
@@ -58,6 +59,7 @@ from mynode.values.types import (
     SqlType,
     Value,
     has_rows,
+    is_late_type,
     range_within,
     type_of_oid,
 )
@@ -151,6 +153,8 @@ def _binary(type_: SqlType) -> _Binary:
         entries = [(entry.oid, _binary(entry.base).encode) for _, entry in type_.fields]
         encode = binary.encode_record(entries)
         return _Binary(lambda value: encode(_record(value, type_)), partial(_record_text, type_))
+    if type_.element is None and is_late_type(type_):
+        return _Binary(*late_types.BINARY.get(type_, (text_of, _decode_text)))
     if type_.element is None:
         return _BINARY[type_]
     element = _binary(type_.element.base)
@@ -279,5 +283,5 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     return lambda data: parse(_decode_text(data))
 
 
-_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN)
+_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *LATE_TYPES)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""

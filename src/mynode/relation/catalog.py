@@ -126,6 +126,13 @@ class Catalog:
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
+    def has_routines(self) -> bool:
+        """Whether there are routines or triggers. A trigger can have a built-in function."""
+        if "triggers" not in self.derived:
+            self.derived["triggers"] = any(table.triggers for table in self.tables.values())
+        return bool(self.routines or self.derived["triggers"])
+
+    @property
     def database_name(self) -> str:
         """The name of the database to which this catalog belongs."""
         return self.here.name

@@ -7,7 +7,8 @@ A database has few of them and changes them rarely, so they share one record: a 
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Callable
+from typing import Any, Final, TypeAlias
 
 import msgspec
 
@@ -16,7 +17,7 @@ from mynode.relation.roles import SUPERUSER_ID
 
 
 class Extension(Frozen):
-    """An installed extension. Its types, functions and operators are built in, and have no records."""
+    """An installed extension. `id` is its oid. Its types, functions and operators are built in, and have no records."""
 
     id: int
     schema: str
@@ -59,6 +60,9 @@ class Configuration(Frozen):
     comment: str | None = None
 
 
+Added: TypeAlias = Extension | Dictionary | Configuration
+
+
 class Additions(Frozen):
     """What a database has beyond the built-in objects, each in the order of creation."""
 
@@ -69,9 +73,14 @@ class Additions(Frozen):
     def __bool__(self) -> bool:
         return bool(self.extensions or self.dictionaries or self.configurations)
 
-    def all(self) -> tuple[Extension | Dictionary | Configuration, ...]:
+    def all(self) -> tuple[Added, ...]:
         """The objects of all three kinds."""
         return (*self.extensions, *self.dictionaries, *self.configurations)
+
+    def changed(self, change: Callable[[Any], Any]) -> Additions:
+        """With `change` applied to each object, which returns the new one, or None to drop it."""
+        kinds = self.extensions, self.dictionaries, self.configurations
+        return Additions(*(tuple(filter(None, map(change, objects))) for objects in kinds))
 
     def extension(self, name: str) -> Extension | None:
         """The extension with this name, if it is installed."""

@@ -18,6 +18,9 @@ from mynode.relation.roles import EVERYBODY, EXECUTE, SUPERUSER_ID, Grant
 TypeReference: TypeAlias = int | tuple[str, bool]
 """The oid of a type. For the rows of a table or view: its key, and whether an array of rows is meant."""
 
+BUILT_IN_TRIGGERS: Final = {3_752 - 16_384: "tsvector_update_trigger", 3_753 - 16_384: "tsvector_update_trigger_column"}
+"""The trigger functions without a record. As for any routine, the id is the oid minus `catalog.FIRST_OID`."""
+
 USUAL_GRANTS: Final = (Grant(EVERYBODY, EXECUTE),)
 
 

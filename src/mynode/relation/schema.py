@@ -178,7 +178,8 @@ class Index(Frozen):
         is_primary: the constraint is a DEFERRABLE PRIMARY KEY. Rows cannot be stored by such a key, because a
             transaction can hold duplicates. So the table has no `PrimaryKey`, and only clients see this one.
         method: the name after USING. With `classes`, it decides which terms an inverted index has.
-        searched_with: copies of the text search objects that its expressions use. Its entries depend on nothing else.
+        searched_with: copies of the extensions and text search objects that its expressions use, so that its entries
+            do not depend on the catalog.
     """
 
     id: int

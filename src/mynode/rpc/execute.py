@@ -23,6 +23,7 @@ from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimite
 from mynode.rpc.session_codec import MAX_NUMBER, SESSION_ID_BYTES
 from mynode.session.api import Completion, Row, StatementRequest, TransactionStatus, Value
 from mynode.session.signals import UNASKED
+from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
@@ -173,6 +174,8 @@ def _encode_value(value: Value) -> bytes:
             return _FLOAT.pack(_FLOAT_TAG, value)
         case str():
             return delimited(_TEXT_FIELD, value.encode())
+        case Citext():
+            return delimited(_TEXT_FIELD, value.text.encode())
         case bytes():
             return delimited(_BLOB_FIELD, value)
         case Range() | Multirange():

@@ -440,7 +440,7 @@ class SessionData:
         """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
         if name in (AUTHORIZATION, ISOLATION, READ_ONLY):
             return self.computed_settings()[name]
-        if "." in name and name not in self.state.settings.changed and name not in self._own_names:
+        if "." in name and not any(name in each for each in (self.state.settings.changed, self._own_names, SETTINGS)):
             raise UndefinedSettingError(f'unrecognized configuration parameter "{name}"', position=position)
         return self.state.settings.get(name, position)
 

@@ -109,6 +109,13 @@ def read_real(name: str, text: str) -> str:
     return f"{float(text):g}"
 
 
+def read_fraction(name: str, text: str) -> str:
+    """Reads a number from 0 to 1."""
+    if float(read := read_real(name, text)) > 1:
+        raise invalid(name, text, "It must be between 0 and 1.")
+    return read
+
+
 class OneOf(Frozen):
     """Reads one of these words, in upper or lower case. If `on` is among them, all Boolean values are accepted."""
 

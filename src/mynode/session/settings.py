@@ -50,6 +50,7 @@ from mynode.session.setting_values import (
     read_boolean,
     read_date_style,
     read_encoding,
+    read_fraction,
     read_label,
     read_real,
     read_search_path,
@@ -345,7 +346,7 @@ def described(name: str, text: str, settings: Settings) -> Row:
         kind, more = "integer", (read.unit or None, str(read.least), str(read.most), None)
     elif isinstance(read, OneOf):
         kind, more = "enum", (None, None, None, read.words)
-    elif read is read_real:
+    elif read in (read_real, read_fraction):
         kind = "real"
     context = "user" if read is not None else "sighup" if name in (HISTORY_RETENTION, ISOLATION_LEVELS) else "internal"
     is_set = name in settings.session or name in settings.local
@@ -456,7 +457,6 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "default_transaction_deferrable": ("off", read_boolean),
     "transaction_deferrable": ("off", read_boolean),
     # For features that MyNode does not have.
-    "default_text_search_config": ("pg_catalog.simple", any_text),
     "default_toast_compression": ("pglz", OneOf(("pglz", "lz4"))),
     "escape_string_warning": ("on", read_boolean),
     "lc_messages": ("C", any_text),
@@ -482,6 +482,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "deadlock_timeout": Setting("1s", "No effect: a deadlock is found as soon as it arises.", Integer("ms", least=1)),
     DEFAULT_ISOLATION: Setting(SERIALIZABLE, "The isolation level of new transactions.", OneOf(LEVELS)),
     DEFAULT_READ_ONLY: Setting("off", "Whether new transactions are READ ONLY.", read_boolean),
+    "default_text_search_config": Setting("pg_catalog.english", "For text search functions that name none.", any_text),
     "extra_float_digits": Setting(
         "1", "Above 0, floats are written exactly; otherwise with 15 or 6 digits plus this.", Integer("", -15, 3)
     ),
@@ -498,6 +499,10 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "lock_timeout": Setting("0", "How long a statement waits for a lock; 0: no limit.", DURATION),
     "max_index_keys": Setting("32", "The limit of index columns that is reported to clients."),
     "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "The maximum length of a name, in bytes."),
+    **{
+        f"pg_trgm.{kind}similarity_threshold": Setting(value, f"The least similarity for {symbol}.", read_fraction)
+        for kind, value, symbol in (("", "0.3", "%"), ("word_", "0.6", "<%"), ("strict_word_", "0.5", "<<%"))
+    },
     ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", any_text),
     SEARCH_PATH: Setting(
         DEFAULT_PATH,

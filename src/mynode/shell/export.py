@@ -73,6 +73,23 @@ _INDEX_PARTITIONS: Final = """SELECT indrelid::text,
     WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conindid = inhparent AND contype <> 'f') ORDER BY inhrelid"""
 _SCHEMAS: Final = """SELECT format('CREATE SCHEMA %I', nspname) FROM pg_namespace
     WHERE nspname !~ '^pg_' AND nspname NOT IN ('public', 'information_schema') ORDER BY 1"""
+_IN_EXTENSION: Final = "(SELECT objid FROM pg_depend WHERE deptype = 'e')"
+_ADDITIONS: Final = (
+    """SELECT format('CREATE EXTENSION IF NOT EXISTS %I SCHEMA %s', extname, extnamespace::regnamespace)
+    FROM pg_extension WHERE extname <> 'plpgsql' ORDER BY oid""",
+    f"""SELECT format('CREATE TEXT SEARCH DICTIONARY %s (TEMPLATE = %s.%I%s)', d.oid::regdictionary,
+        tmplnamespace::regnamespace, tmplname, ', ' || dictinitoption)
+    FROM pg_ts_dict AS d JOIN pg_ts_template AS t ON t.oid = dicttemplate
+    WHERE dictnamespace <> 'pg_catalog'::regnamespace AND d.oid NOT IN {_IN_EXTENSION} ORDER BY d.oid""",
+    """SELECT format('CREATE TEXT SEARCH CONFIGURATION %s (PARSER = "default")', oid::regconfig)
+    FROM pg_ts_config WHERE cfgnamespace <> 'pg_catalog'::regnamespace ORDER BY oid""",
+    """SELECT format('ALTER TEXT SEARCH CONFIGURATION %s ADD MAPPING FOR %I WITH %s', mapcfg::regconfig, alias,
+        string_agg(mapdict::regdictionary::text, ', ' ORDER BY mapseqno))
+    FROM pg_ts_config_map JOIN pg_ts_config ON oid = mapcfg JOIN ts_token_type('default') ON tokid = maptokentype
+    WHERE cfgnamespace <> 'pg_catalog'::regnamespace GROUP BY mapcfg, alias ORDER BY mapcfg, alias""",
+)
+"""Extensions and text search objects. An older node, which has neither, cannot run the last three."""
+_SEARCH_OBJECTS: Final = "SELECT oid::text FROM pg_ts_dict LIMIT 1"
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
         (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'e' ORDER BY 1"""
@@ -86,11 +103,11 @@ _COMPOSITES: Final = """SELECT t.oid::text, format('CREATE TYPE %s AS (%s)', t.o
             FROM pg_attribute WHERE attrelid = typrelid))
     FROM pg_type AS t JOIN pg_class AS c ON c.oid = typrelid
     WHERE relkind = 'c' AND relpersistence <> 't' ORDER BY t.oid"""
-_ROUTINES: Final = """SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(10))
+_ROUTINES: Final = f"""SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(10))
         || CASE WHEN proacl IS NULL OR ',' || array_to_string(proacl, ',') LIKE '%,=X%' THEN '' ELSE
             format(';%sREVOKE ALL ON ROUTINE %s FROM PUBLIC', chr(10), p.oid::regprocedure) END
     FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
-    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' ORDER BY p.oid"""
+    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND p.oid NOT IN {_IN_EXTENSION} ORDER BY p.oid"""
 _TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN tgenabled = 'O' THEN '' ELSE
         format(';%sALTER TABLE %s %s TRIGGER %I', chr(10), tgrelid::regclass,
             CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname) END
@@ -254,7 +271,8 @@ async def _read_schema(session: Session) -> _Schema:
         version = (await session.execute("SELECT 1")).version
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
-        before = [row[0] for query in (_SCHEMAS, _ENUMS) for row in await texts(query)]
+        additions = _ADDITIONS if await texts(_SEARCH_OBJECTS) else _ADDITIONS[:1]
+        before = [row[0] for query in (_SCHEMAS, *additions, _ENUMS) for row in await texts(query)]
         defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}
         after = [create for oid, create in indexes if oid in names]

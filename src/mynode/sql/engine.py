@@ -54,7 +54,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
 from mynode.sql import plan
-from mynode.sql.binding.late import CALLED, partitions, routines
+from mynode.sql.binding.late import CALLED, extensions, partitions, routines
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.parameters import (
     Convert,
@@ -493,8 +493,10 @@ def _plan(
             execute = by_values(execute, tuple(knowledge.asked), variant)
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
-        if catalog.routines and isinstance(node, plan.SchemaPlan):
+        if isinstance(node, plan.SchemaPlan) and catalog.has_routines:
             execute = routines.with_dependents(execute, node, parsed.ast)
+        if catalog.additions and isinstance(node, plan.SchemaPlan):
+            execute = extensions.with_dependents(execute, node, parsed.ast)
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)

@@ -45,6 +45,7 @@ from mynode.mvcc.writeset import Write, WriteSet
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.catalog_codec import decode_database, decode_relation, decode_schema
 from mynode.relation.defaults import decode_defaults
+from mynode.relation.extensions import Additions, decode_additions
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, SCHEMA_LOCKS, RecordKind, record_kind
 from mynode.relation.names import PUBLIC, RelationKey, is_temporary, name_of, schema_of
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, decode_role
@@ -138,6 +139,8 @@ def _record(key: bytes, value: bytes | None) -> _Record:
         reader.access(decode_database(value, database, ""))
     elif kind is RecordKind.SCHEMA and (schema := decode_schema(value)) is not None:
         reader.schema(schema)
+    elif kind is RecordKind.ADDITIONS:
+        reader.additions(decode_additions(value))
     elif kind is RecordKind.DATABASE:
         reader.provides[_object("database", msgpack.unpackb(value))] = set()
     elif kind is RecordKind.ROLE:
@@ -215,6 +218,12 @@ class _Reader:
             self.provides[self._named("name", table.schema, index.name)] = set()
         self.uses.update(self._relation(foreign_key.table) for foreign_key in table.foreign_keys)
         self._texts(each.text for each in definitions(Catalog(0, {table.key: table})))
+
+    def additions(self, additions: Additions) -> None:
+        for each in additions.all():
+            self._role(each.owner)
+            if each.schema != "pg_catalog":
+                self.uses.add(self._named("schema", each.schema))
 
     def routine(self, routine: Routine) -> None:
         self._in_schema(routine)

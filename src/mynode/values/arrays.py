@@ -26,6 +26,7 @@ from mynode.base.sql_errors import (
     InvalidTextRepresentationError,
     ProgramLimitExceededError,
 )
+from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.portions import joined
 from mynode.values.records import Record
@@ -82,7 +83,9 @@ def within_limits(array: Array) -> Array:
     The elements can share memory, so the array can be much larger in a row than here.
     """
     count = prod(dimensions(array))
-    if count <= _FEW and not any(isinstance(element, str | bytes | tuple | Json | Record) for element in array):
+    if count <= _FEW and not any(
+        isinstance(element, str | bytes | tuple | Citext | Json | Record) for element in array
+    ):
         return array
     if count > MAX_ELEMENTS or sum(map(_length, elements(array))) > MAX_ROW_BYTES:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
@@ -92,7 +95,7 @@ def within_limits(array: Array) -> Array:
 def _length(value: Value) -> int:
     if isinstance(value, str | bytes):
         return len(value)
-    if isinstance(value, Json):
+    if isinstance(value, Json | Citext):
         return len(value.text)
     if isinstance(value, Record | tuple):
         return sum(map(_length, with_pauses(value.values if isinstance(value, Record) else value)))

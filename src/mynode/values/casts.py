@@ -44,6 +44,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError
 from mynode.values.arrays import change_elements
+from mynode.values.citext import Citext
 from mynode.values.datetimes import (
     MICROSECOND,
     after_midnight,
@@ -62,7 +63,7 @@ from mynode.values.portions import strip
 from mynode.values.ranges import Multirange
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record
-from mynode.values.text import format_text, formatter, parse_text, shortened, to_char_byte, to_name
+from mynode.values.text import format_text, formatter, late_types, parse_text, shortened, to_char_byte, to_name
 from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import (
     ARRAYS,
@@ -70,6 +71,7 @@ from mynode.values.types import (
     BOOLEAN,
     BPCHAR,
     CHAR_BYTE,
+    CITEXT,
     DATE,
     FLOAT,
     INET,
@@ -89,19 +91,23 @@ from mynode.values.types import (
     RECORD,
     REGCLASS,
     REGISTERED,
+    SEARCH_NAMES,
     SMALLINT,
     STORED_TYPES,
+    TEXT,
     TEXTS,
     TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
+    VARCHAR,
     VECTORS,
     VOID,
     Category,
     SqlType,
     Value,
     has_rows,
+    is_late_type,
     range_within,
 )
 
@@ -133,6 +139,7 @@ class Cast(Frozen):
 MOST: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 """The greatest value of each integer type. The least value is `-MOST - 1`."""
 _MOST_INTEGER_DIGITS: Final = 20
+_OIDS: Final = (OID, INTEGER, BIGINT)
 _KEPT_CASTS: Final = 1_024
 
 
@@ -345,6 +352,8 @@ def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None
         cast = _between_arrays(source, target)
     if cast is None and (range_within(source) or range_within(target)):
         cast = _of_ranges(source, target)
+    if cast is None and (is_late_type(source) or is_late_type(target)):
+        cast = _of_late_type(source, target)
     if cast is None and (Category.ENUM in (source.category, target.category) or has_rows(source) or has_rows(target)):
         cast = _of_enum(source, target)
     return cast if cast is not None and cast.level <= level else None
@@ -357,9 +366,28 @@ def _of_ranges(source: SqlType, target: SqlType) -> Cast | None:
     return _of_enum(source, target)
 
 
+@lru_cache(_KEPT_CASTS)
+def _of_late_type(source: SqlType, target: SqlType) -> Cast | None:
+    """Like the text types, CITEXT can be cast to and from every type by its text form."""
+    if (convert := late_types.CONVERTERS.get((source, target))) is not None:
+        return Cast(source, target, CastLevel.EXPLICIT, convert)
+    if (source in SEARCH_NAMES and target in _OIDS) or (source in _OIDS and target in SEARCH_NAMES):
+        level = CastLevel.ASSIGNMENT if target in INTEGERS else CastLevel.IMPLICIT
+        return Cast(source, target, level, _needs_catalog)
+    if CITEXT not in (source, target) or source in REGISTERED or target in (*REGISTERED, *SEARCH_NAMES):
+        return _of_enum(source, target)
+    if target is CITEXT:
+        write = formatter(source)
+        return Cast(source, target, CastLevel.ASSIGNMENT, lambda value: Citext.of(write(value)))
+    if target in TEXTS:
+        level = CastLevel.IMPLICIT if target in (TEXT, VARCHAR) else CastLevel.ASSIGNMENT
+        return Cast(source, target, level, _TO_TEXTS.get(target, str))
+    return Cast(source, target, CastLevel.EXPLICIT, lambda value: parse_text(value.text, target))
+
+
 @lru_cache(1_024)
 def _of_enum(source: SqlType, target: SqlType) -> Cast | None:
-    """The cast between a text and an enumerated type, a row type or an array of rows."""
+    """The cast between a text and a type without other casts, such as an enumerated type or a row type."""
     if target in TEXTS:
         return Cast(source, target, CastLevel.ASSIGNMENT, _TO_TEXTS.get(target, format_text))
     return Cast(source, target, CastLevel.EXPLICIT, partial(parse_text, target=target)) if source in TEXTS else None
@@ -378,7 +406,7 @@ def _between_rows(source: SqlType, target: SqlType) -> Cast | None:
         )
     ]
     if not len(casts) == len(source.fields) == len(target.fields) or any(
-        cast.target in REGISTERED and cast.source is not cast.target for cast in casts
+        cast.convert is _needs_catalog for cast in casts
     ):
         return None
     names = tuple(name for name, _ in target.fields)
@@ -399,4 +427,6 @@ def _between_arrays(source: SqlType, target: SqlType) -> Cast | None:
     if pair[0] is pair[1]:
         return Cast(source, target, CastLevel.IMPLICIT, _same)
     cast = find_cast(*pair, CastLevel.EXPLICIT)
-    return cast and Cast(source, target, cast.level, partial(change_elements, change=cast.convert))
+    if cast is None or (cast.convert is _needs_catalog and cast.target not in REGISTERED):
+        return None
+    return Cast(source, target, cast.level, partial(change_elements, change=cast.convert))

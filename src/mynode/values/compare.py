@@ -14,11 +14,12 @@ from decimal import Decimal
 from typing import Any, Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.intervals import Interval
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
-from mynode.values.types import FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
+from mynode.values.types import CITEXT, FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
 
 OrderKey: TypeAlias = tuple[object, ...]
 
@@ -168,7 +169,7 @@ def numeric_less_or_equal(left: Decimal, right: Decimal) -> bool:
     return right != right or (left == left and left <= right)
 
 
-_HAS_EQUAL_FORMS: Final = frozenset((NUMERIC, REAL, FLOAT, INTERVAL, JSONB))
+_HAS_EQUAL_FORMS: Final = frozenset((NUMERIC, REAL, FLOAT, INTERVAL, JSONB, CITEXT))
 
 
 def has_equal_forms(type_: SqlType) -> bool:
@@ -191,7 +192,7 @@ def exact(value: object) -> Hashable:
             return str(value)
         case Interval():
             return value.parts
-        case Json():
+        case Json() | Citext():
             return value.text
         case Record():
             return value.names, exact(value.values)

@@ -44,6 +44,8 @@ A column of an index can also have a descending order, and its NULLs first or la
 
 Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
+A CITEXT is encoded as the TEXT in lower case.
+
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
 above all keys that begin with `prefix`. UTF-8 has the order of the code points. Keys are never decoded.
 """
@@ -59,6 +61,7 @@ from struct import Struct
 from typing import Final
 
 from mynode.base.invariant import unreachable
+from mynode.values.citext import Citext
 from mynode.values.datetimes import (
     MICROSECOND,
     SECOND,
@@ -159,6 +162,8 @@ def encode_value(value: Value) -> bytes:
             return _UUID + value.bytes
         case Inet(size, network, bits, address):
             return bytes((INET_TAG, size, *network, bits, *address))
+        case Citext():
+            return encode_value(value.folded)
         case Jsonb():
             return _JSONB + value.order
         case Record():

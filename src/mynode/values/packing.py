@@ -17,6 +17,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 11   | INET        | the length of the prefix, 1 byte; the address, 4 or 16 bytes                |
 | 30   | range       | a msgpack array: both bounds and its brackets; empty for the empty range    |
 | 31   | multirange  | a msgpack array with such an array for each range                           |
+| 20   | CITEXT      | its text in UTF-8                                                           |
 
 An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
 stored on disk.
@@ -40,6 +41,7 @@ import msgpack
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.values.citext import Citext
 from mynode.values.datetimes import (
     MICROSECOND,
     SECOND,
@@ -74,8 +76,9 @@ JSONB_CODE: Final = 10
 INET_CODE: Final = 11
 RANGE_CODE: Final = 30
 MULTIRANGE_CODE: Final = 31
+CITEXT_CODE: Final = 20
 
-EXTENSION_TYPES: Final = frozenset((Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet))
+EXTENSION_TYPES: Final = frozenset((Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext))
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
 _UUID_BYTES: Final = 16
@@ -126,6 +129,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(RANGE_CODE, pack(_range_fields(value) if value.low else ()))
         case Multirange():
             return msgpack.ExtType(MULTIRANGE_CODE, pack(list(map(_range_fields, value.parts))))
+        case Citext():
+            return msgpack.ExtType(CITEXT_CODE, value.text.encode())
         case ObjectId():
             return value.name
         case Record():
@@ -178,6 +183,8 @@ def unpack_value(code: int, data: bytes) -> Value:
         return (Jsonb if code == JSONB_CODE else Json)(data.decode())
     if code in (RANGE_CODE, MULTIRANGE_CODE):
         return _unpack_ranges(code, data)
+    if code == CITEXT_CODE and b"\0" not in data:
+        return Citext.of(data.decode())
     if code == INET_CODE and data:
         return Inet.of(data[1:], data[0])
     try:

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from msgspec.msgpack import Ext
 
+from mynode.values.citext import Citext
 from mynode.values.documents import Json, Jsonb
 from mynode.values.ranges import Multirange
 from mynode.values.records import Record
@@ -17,7 +18,7 @@ _SAMPLED: Final = 16
 _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
 _RANGE_BYTES: Final = 250
-_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Json, Jsonb, Record, Multirange, tuple, Ext))
+_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Citext, Json, Jsonb, Record, Multirange, tuple, Ext))
 
 
 def estimated_bytes(rows: Sequence[Row]) -> int:

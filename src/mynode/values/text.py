@@ -9,11 +9,12 @@ from collections.abc import Callable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
 from mynode.base.pausing import with_pauses
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     InvalidTextRepresentationError,
@@ -22,6 +23,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.arrays import Vector, format_array, parse_array
 from mynode.values.binary import format_bytes, parse_bytes
+from mynode.values.citext import Citext
 from mynode.values.datetime_texts import parse_date, parse_time, parse_timestamp, parse_timestamptz, parse_timetz
 from mynode.values.datetimes import format_datetime, format_time
 from mynode.values.documents import Json, Jsonb
@@ -71,7 +73,15 @@ from mynode.values.types import (
     ObjectId,
     SqlType,
     Value,
+    is_late_type,
 )
+
+if TYPE_CHECKING:
+    from mynode.values.late import api
+
+    late_types = api
+else:
+    late_types = LateModule("mynode.values.late.api", "text search and extension types")
 
 _INTEGER_FORM: Final = re.compile(r"[+-]?[0-9]+", re.ASCII)
 _FLOAT_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
@@ -139,6 +149,8 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
                 kind = "range" if target.multirange else "multirange"
                 raise InvalidTextRepresentationError(f'malformed {kind} literal: "{shortened(text)}"')
             return found
+        if target.element is None and is_late_type(target):
+            return late_types.PARSERS[target](text)
         if target.fields:
             entries = zip(split_record(text, len(target.fields)), target.fields, strict=True)
             values = [None if entry is None else parse_text(entry, type_, now) for entry, (_, type_) in entries]
@@ -200,7 +212,7 @@ def format_text(value: Value) -> str:
     match value:
         case bool():
             return "true" if value else "false"
-        case int() | Inet() | Json() | ObjectId():
+        case int() | Inet() | Citext() | Json() | ObjectId():
             return str(value)
         case float():
             return format_float(value)

@@ -26,6 +26,9 @@
 | JSON        | documents.Json            | json                                 |                                     |
 | JSONB       | documents.Jsonb           | jsonb                                |                                     |
 | JSONPATH    | str, in canonical form    | jsonpath                             |                                     |
+| TSVECTOR …  | str, see `late`           | tsvector, tsquery, hstore            |                                     |
+| REGCONFIG … | str, an object's name     | regconfig, regdictionary             |                                     |
+| CITEXT      | Citext                    | citext                               |                                     |
 | CHAR_BYTE   | str of one character      | "char"                               | only in double quotes               |
 | REGCLASS …  | ObjectId                  | regclass, regtype, regproc …         |                                     |
 | INT4RANGE … | ranges.Range, Multirange  | int4range, int4multirange …          |                                     |
@@ -61,6 +64,7 @@ from mynode.base.sql_errors import (
     ProgramLimitExceededError,
     SqlSyntaxError,
 )
+from mynode.values.citext import Citext
 from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet
@@ -98,6 +102,7 @@ Value: TypeAlias = (
     | Interval
     | uuid.UUID
     | Inet
+    | Citext
     | Json
     | ObjectId
     | Record
@@ -236,6 +241,12 @@ REGPROCEDURE: Final = SqlType("regprocedure", 2202, 2207, 4)
 REGOPER: Final = SqlType("regoper", 2203, 2208, 4)
 REGROLE: Final = SqlType("regrole", 4096, 4097, 4)
 REGNAMESPACE: Final = SqlType("regnamespace", 4089, 4090, 4)
+TSVECTOR: Final = SqlType("tsvector", 3614, 3643)
+TSQUERY: Final = SqlType("tsquery", 3615, 3645)
+REGCONFIG: Final = SqlType("regconfig", 3734, 3735, 4)
+REGDICTIONARY: Final = SqlType("regdictionary", 3769, 3770, 4)
+CITEXT: Final = SqlType("citext", 16_300, 16_301)
+HSTORE: Final = SqlType("hstore", 16_302, 16_303)
 INT2VECTOR: Final = SqlType("int2vector", 22, 0, -1, Category.ARRAY, element=SMALLINT)
 OIDVECTOR: Final = SqlType("oidvector", 30, 0, -1, Category.ARRAY, element=OID)
 UNKNOWN: Final = SqlType("unknown", 705, 0, -2, Category.UNKNOWN)
@@ -270,6 +281,13 @@ STORED_TYPES: Final = (
     INET,
 )
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
+SEARCH_NAMES: Final = (REGCONFIG, REGDICTIONARY)
+"""The types whose values are names of text search objects."""
+EXTENSION_TYPES: Final = {type_.name: type_ for type_ in (CITEXT, HSTORE)}
+"""The types of the extensions with the same names. Their oids are fixed, but clients look them up."""
+LATE_TYPES: Final = (TSVECTOR, TSQUERY, *SEARCH_NAMES, *EXTENSION_TYPES.values())
+"""More types that columns can have. Their code is imported, and their casts and functions are made, on first use."""
+_LATE_OIDS: Final = frozenset(oid for type_ in LATE_TYPES for oid in (type_.oid, type_.array_oid))
 COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in (JSON, JSONPATH))
 """The types for which `is_comparable` is true."""
 
@@ -298,12 +316,24 @@ def has_rows(type_: SqlType) -> bool:
     return bool((type_.element or type_).fields)
 
 
+def is_late_type(type_: SqlType) -> bool:
+    """Whether this is one of `LATE_TYPES`, or an array of one."""
+    return type_.oid in _LATE_OIDS
+
+
+def extension_of(type_: SqlType) -> str | None:
+    """The extension to which a type or its elements belong, if any."""
+    single = type_.element or type_
+    return single.name if EXTENSION_TYPES.get(single.name) is single else None
+
+
 def is_stored(type_: SqlType) -> bool:
     """Whether columns of tables can have the type."""
     single = type_.element or type_
     return (
         single.category in (Category.ENUM, Category.RANGE)
         or is_composite(single)
+        or is_late_type(single)
         or (single.base in STORED_TYPES and type_ not in VECTORS)
     )
 
@@ -351,7 +381,7 @@ _NAMES: Final = {
     JSON: ("JSON",),
     JSONB: ("JSONB",),
     JSONPATH: ("JSONPATH",),
-    **{type_: (type_.name.upper(),) for type_ in (*REGISTERED, *VECTORS, VOID)},
+    **{type_: (type_.name.upper(),) for type_ in (*REGISTERED, *VECTORS, VOID, TSVECTOR, TSQUERY, *SEARCH_NAMES)},
 }
 _BY_NAME: Final = {name: sql_type for sql_type, names in _NAMES.items() for name in names}
 _BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGISTERED, *VECTORS, UNKNOWN, VOID)}
@@ -403,7 +433,7 @@ def type_from_text(text: str) -> SqlType | None:
         return None
     name, arguments, zone, brackets = form.groups()
     numbers = tuple(map(int, arguments.split(","))) if arguments else ()
-    type_ = type_named(name + (zone or ""), numbers)
+    type_ = type_named(name + (zone or ""), numbers) or EXTENSION_TYPES.get(name.lower())
     return type_ if type_ is None or not brackets else array_of(type_)
 
 
@@ -465,7 +495,8 @@ _ARRAYS: Final = {element: _array_of(element) for element in (*STORED_TYPES, *RE
 ARRAYS: Final = tuple(_ARRAYS.values())
 """The array types, without modifiers."""
 TEXT_ARRAY: Final = _ARRAYS[TEXT]
-_BY_OID.update({array.oid: array for array in ARRAYS})
+_ARRAYS.update({element: _array_of(element) for element in LATE_TYPES})
+_BY_OID.update({type_.oid: type_ for type_ in (*LATE_TYPES, *_ARRAYS.values())})
 
 
 _ENUMS: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()
@@ -586,6 +617,7 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     Interval: INTERVAL,
     uuid.UUID: UUID,
     Inet: INET,
+    Citext: CITEXT,
     Json: JSON,
     Jsonb: JSONB,
 }

@@ -169,7 +169,7 @@ def test_a_function_can_be_the_first_temporary_object(database, session):
     session.execute("DROP FUNCTION pg_temp.one()")
 
 
-def test_plpgsql_is_the_only_extension(session):
+def test_plpgsql_is_always_installed(session):
     session.execute('CREATE EXTENSION IF NOT EXISTS "plpgsql" WITH SCHEMA pg_catalog')
     assert session.execute("SELECT extname, extnamespace FROM pg_extension") == [("plpgsql", 11)]
     assert sqlstate(session, "CREATE EXTENSION IF NOT EXISTS plpgsql_check") == "0A000"

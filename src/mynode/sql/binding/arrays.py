@@ -24,7 +24,19 @@ from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Consta
 from mynode.sql.syntax import ast
 from mynode.values.arrays import MAX_DIMENSIONS, elements
 from mynode.values.casts import CastLevel
-from mynode.values.types import BOOLEAN, CHAR_BYTE, INTEGER, JSONB, MAX_INTEGER, NAME, UNKNOWN, SqlType, array_of
+from mynode.values.types import (
+    BOOLEAN,
+    CHAR_BYTE,
+    HSTORE,
+    INTEGER,
+    JSONB,
+    MAX_INTEGER,
+    NAME,
+    TEXT,
+    UNKNOWN,
+    SqlType,
+    array_of,
+)
 
 _FIRST: Final = Constant(1, INTEGER)
 _LEAST: Final = Constant(-MAX_INTEGER, INTEGER)
@@ -71,6 +83,9 @@ def element_or_slice(
     """
     if array.type is JSONB:
         return part_of_document(calls, array, node.parts, [low or _FIRST for low in bounds[::2]], node.position)
+    if array.type is HSTORE and len(node.parts) == 1 and not node.parts[0].is_slice:
+        key = calls.coerced(bounds[0] or _FIRST, TEXT, CastLevel.ASSIGNMENT, node.position)
+        return calls.operator("->", (array, key), (), node.position)
     if array.type is NAME and len(node.parts) == 1 and not node.parts[0].is_slice:
         return Call(_LETTER, (array, calls.coerced(bounds[0] or _FIRST, INTEGER, CastLevel.ASSIGNMENT, node.position)))
     if array.type.element is None:

@@ -7,17 +7,19 @@ from dataclasses import replace
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
+from mynode.sql.binding.late import text_search
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.conversions import cast_function, is_same_value, reads_times, restricting_function
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.text import parse_text
-from mynode.values.types import INTERVAL, REGISTERED, TEXT, UNKNOWN, SqlType
+from mynode.values.types import INTERVAL, REGISTERED, SEARCH_NAMES, TEXT, TEXTS, UNKNOWN, Category, SqlType
 
 
 def coerce(
@@ -54,7 +56,9 @@ def _with_unit(constant: Constant, target: SqlType) -> Constant:
 def _converted(
     expression: Expression, target: SqlType, level: CastLevel, parameters: ParameterTypes
 ) -> Expression | None:
-    if expression.type is UNKNOWN and (target in REGISTERED or target.element in REGISTERED):
+    if target in SEARCH_NAMES and (name := _constant_name(expression, level)) is not None:
+        return Constant(text_search.full_name(target, name, current_additions()), target)
+    if expression.type is UNKNOWN and (target in (*REGISTERED, *SEARCH_NAMES) or target.element in REGISTERED):
         # A name in the catalog is looked up when the statement runs.
         source = _converted(expression, TEXT, level, parameters)
         return source and _converted(source, target, CastLevel.EXPLICIT, parameters)
@@ -80,7 +84,17 @@ def _converted(
         return None
     if level is CastLevel.IMPLICIT and is_same_value(cast) and isinstance(expression, ColumnValue | OuterValue):
         return replace(expression, column=replace(expression.column, type=target))
+    if target in SEARCH_NAMES or (expression.type in SEARCH_NAMES and target.category is Category.NUMBER):
+        return Call(text_search.cast_function(expression.type, target), (expression,))
     return _call_or_constant(cast_function(cast), expression)
+
+
+def _constant_name(expression: Expression, level: CastLevel) -> str | None:
+    """The text of a constant that names a text search object. It is looked up at once, so that an index can have it."""
+    is_text = expression.type is UNKNOWN or (expression.type in TEXTS and level is CastLevel.EXPLICIT)
+    return (
+        str(expression.value) if is_text and isinstance(expression, Constant) and expression.value is not None else None
+    )
 
 
 def _as_row(row: Call, target: SqlType, level: CastLevel, parameters: ParameterTypes) -> Expression | None:

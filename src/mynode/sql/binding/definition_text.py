@@ -31,8 +31,9 @@ from mynode.sql.binding.names import (
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.functions.late import owners, schema_prefix
 from mynode.sql.functions.object_names import read_name
-from mynode.sql.functions.registry import is_function
+from mynode.sql.functions.registry import is_function, resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
@@ -62,6 +63,7 @@ from mynode.values.types import (
     VARCHAR,
     SqlType,
     Value,
+    extension_of,
     has_rows,
 )
 
@@ -304,7 +306,16 @@ class ExpressionPrinter:
             is_tighter = symbol in _ARITHMETIC and _ARITHMETIC.get(side.symbol, 0) >= _ARITHMETIC[symbol] + is_right
             continues = self._in_chain and not is_right and side.symbol == symbol and symbol not in _COMPARISONS
             sides.append(side.text if is_tighter or continues else self._inner(side))
-        return self._enclosed(f" {symbol} ".join(sides), Shape.OPERATOR, symbol)
+        return self._enclosed(f" {self._with_schema(symbol, left, right)} ".join(sides), Shape.OPERATOR, symbol)
+
+    def _with_schema(self, symbol: str, *operands: ast.Expression) -> str:
+        """An operator, with its schema if it belongs to an extension that is not on the search path."""
+        bound = [self.notes.bound(operand) for operand in operands]
+        types = [each.type for each in bound if each is not None]
+        if len(types) < len(operands) or not any(map(schema_prefix, owners(symbol))) or any(map(has_rows, types)):
+            return symbol
+        prefix = schema_prefix(resolve_operator(symbol, types, 0).extension)
+        return f"OPERATOR({prefix}{symbol})" if prefix else symbol
 
     def _chain(self, node: ast.Chain) -> Piece:
         """Very many operators in a row. With parentheses around each, the text would be too deep to parse."""
@@ -476,6 +487,8 @@ class ExpressionPrinter:
         name = node.name.upper() if node.name in _KEYWORD_CALLS else quote_identifier(node.name)
         if node.schema is not None and (node.schema != _first_schema_with(node.name) or is_function(node.name)):
             name = f"{quote_identifier(node.schema)}.{name}"
+        elif isinstance(bound := self.notes.bound(node), Call):
+            name = schema_prefix(bound.function.extension) + name
         if node.variadic:
             arguments[-1] = f"VARIADIC {arguments[-1]}"
         text = f"{name}({'DISTINCT ' * node.distinct}{'*' if node.star else ', '.join(arguments)}"
@@ -615,7 +628,9 @@ def type_text(type_: SqlType) -> str:
     """The name of a type, with its schema if that is not on the search path."""
     single = type_.element or type_
     schema = schema_of_enum(single)
-    return type_.name if schema is None else visible_type(schema, single.name) + "[]" * (single is not type_)
+    if schema is None:
+        return schema_prefix(extension_of(type_)) + type_.name
+    return visible_type(schema, single.name) + "[]" * (single is not type_)
 
 
 def constant_text(value: Value, type_: SqlType) -> str:

@@ -15,6 +15,7 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -30,7 +31,7 @@ class BoundIndex(Frozen):
 
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
-    with as_stored(in_utc=True), types_of(table):
+    with as_stored(in_utc=True), types_of(table), using(index.searched_with):
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None

@@ -13,13 +13,17 @@ from mynode.base.process.imports import LateModule
 from mynode.relation.routines import Routine
 from mynode.sql.syntax import ast
 
-__all__ = ["CALLED", "inverted", "partitions", "routines"]
+__all__ = ["CALLED", "extensions", "inverted", "partitions", "routines", "text_search"]
 
 if TYPE_CHECKING:
+    from mynode.sql.extensions import api as extensions
     from mynode.sql.inverted import api as inverted
     from mynode.sql.partitions import api as partitions
     from mynode.sql.routines import door as routines
+    from mynode.sql.text_search import api as text_search
 else:
+    extensions = LateModule("mynode.sql.extensions.api", "extensions")
+    text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     routines = LateModule("mynode.sql.routines.door", "functions and triggers")

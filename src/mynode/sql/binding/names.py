@@ -38,11 +38,21 @@ from mynode.relation.roles import CREATE, TEMPORARY, USAGE
 from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, View, ViewUse
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.functions.late import current_additions, use_additions
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
-from mynode.sql.syntax.other_databases import hint_for_type, refuse_full_text
-from mynode.values.types import TYPE_NAMES, Category, SqlType, array_of, is_stored, record_of, type_named
+from mynode.sql.syntax.other_databases import hint_for_type
+from mynode.values.types import (
+    EXTENSION_TYPES,
+    TYPE_NAMES,
+    Category,
+    SqlType,
+    array_of,
+    is_stored,
+    record_of,
+    type_named,
+)
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
@@ -299,7 +309,10 @@ def find_column(table: Table, name: str, position: int) -> int:
 
 def undefined_type(name: str, position: int) -> UndefinedTypeError:
     """The error for the name of an unknown type."""
-    refuse_full_text(name, position)
+    if name in EXTENSION_TYPES:
+        return UndefinedTypeError(
+            f'type "{name}" does not exist', position=position, hint=f"Run CREATE EXTENSION {name}."
+        )
     near = get_close_matches(name.upper(), sorted(TYPE_NAMES), 1, cutoff=0.7)
     hint = hint_for_type(name) or (f"Perhaps you meant {near[0]}." if near else None)
     return UndefinedTypeError(f'type "{name}" does not exist', position=position, hint=hint)
@@ -326,8 +339,9 @@ def user_type_with_schema(name: ast.TypeName) -> tuple[Schema, UserType] | None:
 
 
 def use_types(catalog: Catalog) -> None:
-    """From now on, this task looks up the names of types in this catalog."""
+    """From now on, this task looks up the names of types, extensions and text search objects in this catalog."""
     _TYPES.set(catalog)
+    use_additions(catalog.additions)
 
 
 def current_catalog() -> Catalog:
@@ -357,7 +371,7 @@ def schema_of_type(name: ast.TypeName) -> str | None:
     if found is not None:
         return found[0].name
     is_built_in = name.schema is None and type_named(name.name.upper(), name.arguments) is not None
-    table = None if is_built_in else _table_named(name)
+    table = None if is_built_in or extension_type(name) else _table_named(name)
     return None if table is None else table.schema
 
 
@@ -397,6 +411,12 @@ def domain_named(name: ast.TypeName) -> UserType | None:
     return replace(found, comment=None)
 
 
+def extension_type(name: ast.TypeName) -> SqlType | None:
+    """The type with this name, if it belongs to an installed extension."""
+    extension = current_additions().extension(name.name) if name.name in EXTENSION_TYPES else None
+    return EXTENSION_TYPES[name.name] if extension and name.schema in (None, extension.schema) else None
+
+
 def _row_type(name: ast.TypeName) -> SqlType | None:
     """The type of the rows of the table with this name, as in `NULL::city`."""
     table = _table_named(name)
@@ -416,7 +436,7 @@ def resolve_type(name: ast.TypeName) -> SqlType:
         found = None if name.schema else type_named(name.name.upper(), name.arguments)
         if found is None:
             own = _user_type(name)
-            found = _row_type(name) if own is None else own.type
+            found = (extension_type(name) or _row_type(name)) if own is None else own.type
         if found is not None and name.is_array:
             found = array_of(found)
     except SqlError as error:

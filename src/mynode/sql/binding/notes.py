@@ -79,6 +79,11 @@ class Notes:
         """What the node means; None if it was not bound on its own, like the ARRAY in `ARRAY[]::text[]`."""
         return self._bound.get(id(node)) or self._bound.get(self._key(node))
 
+    def all_bound(self) -> Iterator[Expression]:
+        """What all nodes mean, before and after their conversions."""
+        yield from self._bound.values()
+        yield from (each for uses in self._casts.values() for each in uses)
+
     def casts(self, node: ast.Expression, use: int = 0) -> list[Expression]:
         """The node's value after each of its conversions. The operand of BETWEEN has two uses, and others have one."""
         found: list[Expression] = []

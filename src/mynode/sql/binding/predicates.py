@@ -13,7 +13,7 @@ from mynode.sql.functions.registry import resolve_function
 from mynode.sql.plan.expressions import And, Call, Constant, Expression, InList, IsDistinct, Not, Or, is_fixed
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import INTEGERS, TEXT, TEXTS, UNKNOWN
+from mynode.values.types import CITEXT, INTEGERS, TEXT, TEXTS, UNKNOWN
 
 
 def negated(expression: Expression, is_negated: bool) -> Expression:
@@ -60,11 +60,13 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
     """LIKE or ILIKE. `parts` are the operand, the pattern and, if given, the escape character."""
     escape = [Constant("\\", TEXT)] if node.escape is None else []
     name, symbol = ("ilike", "~~*") if node.case_insensitive else ("like", "~~")
-    if any(part.type not in (*TEXTS, UNKNOWN) for part in parts):
+    if parts[0].type is CITEXT and node.escape is None:
+        return negated(calls.operator(symbol, parts, positions, node.position), node.negated)
+    if any(part.type not in (*TEXTS, CITEXT, UNKNOWN) for part in parts):
         raise UndefinedFunctionError(
             f"operator does not exist: {parts[0].type} {symbol} {parts[1].type}", position=node.position
         )
-    function = resolve_function(name, [TEXT, TEXT, TEXT], node.position)
+    function = resolve_function("ilike" if parts[0].type is CITEXT else name, [TEXT, TEXT, TEXT], node.position)
     return negated(calls.call_of(function, [*parts, *escape], positions), node.negated)
 
 

@@ -6,9 +6,11 @@ For example, `a + 1.5` with an INTEGER column `a` becomes `a::numeric + 1.5`.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from mynode.base.sql_errors import DatatypeMismatchError, SqlSyntaxError
 from mynode.sql.binding.coercion import coerce, common_type
+from mynode.sql.binding.late import text_search
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_function, resolve_operator
@@ -18,15 +20,21 @@ from mynode.values.types import (
     ANY,
     ANY_ARRAY,
     BIGINT,
+    HSTORE,
     INTEGER,
     JSONB,
+    SEARCH_NAMES,
     TEXT,
     TEXT_ARRAY,
     TEXTS,
+    TSQUERY,
+    TSVECTOR,
     UNKNOWN,
     Category,
     SqlType,
 )
+
+_CONCATENATED: Final = frozenset((JSONB, HSTORE, TSVECTOR, TSQUERY))
 
 
 class TypedCalls:
@@ -54,7 +62,8 @@ class TypedCalls:
         """A call of a function by its name."""
         types = [argument.type for argument in arguments]
         function = resolve_function(name, types, position, untyped_parameter=_has_untyped_parameter(arguments))
-        return self.call_of(function, arguments, positions)
+        call = self.call_of(function, arguments, positions)
+        return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
 
     def call_of(self, function: Function, operands: Sequence[Expression], positions: Sequence[int]) -> Call:
         """A call of a function that is already chosen. `positions` can be shorter than `operands`."""
@@ -113,10 +122,9 @@ class TypedCalls:
 
 
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:
-    """Whether `||` joins arrays or documents, rather than texts."""
-    return any(type_.category is Category.ARRAY for type_ in types) or (
-        JSONB in types and all(type_ in (JSONB, UNKNOWN) for type_ in types)
-    )
+    """Whether `||` joins arrays, documents or the like, rather than texts."""
+    known = set(types) - {UNKNOWN}
+    return any(type_.category is Category.ARRAY for type_ in types) or (len(known) == 1 and known <= _CONCATENATED)
 
 
 def _level(operand: Expression, wanted: SqlType) -> CastLevel:

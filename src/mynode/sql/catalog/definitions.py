@@ -25,9 +25,10 @@ from mynode.sql.binding.index_expressions import column_types, shown_expression,
 from mynode.sql.binding.names import full_type_name, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.catalog.index_methods import inverted_classes
+from mynode.sql.catalog.index_methods import CLASSES, inverted_classes
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
 from mynode.sql.functions.formatting import quote_literal
+from mynode.sql.functions.late import schema_prefix
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -55,7 +56,8 @@ def index_columns(table: Table, index: Index | PrimaryKey, *, pretty: bool = Fal
     parts = []
     texts = _keys(table, index, pretty=pretty)
     for column, text, name in zip(key_columns(index), texts, pattern_classes(table, index), strict=True):
-        part = text + (f" {name}" if name else "") + (" DESC" if column.descending else "")
+        owner = next((each.extension for each in CLASSES if each.name == name), None)
+        part = text + (f" {schema_prefix(owner)}{name}" if name else "") + (" DESC" if column.descending else "")
         if column.nulls_first != column.descending:
             part += " NULLS FIRST" if column.nulls_first else " NULLS LAST"
         parts.append(part)

@@ -37,7 +37,18 @@ from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
 from mynode.storage.pages.sizes import stored_bytes
-from mynode.values.types import REGCLASS, REGNAMESPACE, REGPROC, REGPROCEDURE, REGROLE, REGTYPE, Row, SqlType
+from mynode.values.types import (
+    REGCLASS,
+    REGNAMESPACE,
+    REGPROC,
+    REGPROCEDURE,
+    REGROLE,
+    REGTYPE,
+    Row,
+    SqlType,
+    extension_of,
+    type_of_oid,
+)
 
 _SAMPLED: Final = 32
 _PAGE_BYTES: Final = 8_192
@@ -157,7 +168,8 @@ class CatalogFacts:
                 if oid == type_.oid or (oid == type_.type.array_oid and not type_.is_domain):
                     prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
                     return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
-            return format_type(oid, None) if oid in PSEUDO_TYPES else None
+            known = type_of_oid(oid)
+            return format_type(oid, None) if oid in PSEUDO_TYPES or (known and extension_of(known)) else None
         if kind is REGPROCEDURE and (row := self._row(_FUNCTIONS[0], oid)):
             return f"{quoted(row['proname'])}({self._parameter_types(row, ',')})"
         table, ordinal = _NAMED.get(kind, _FUNCTIONS)
@@ -165,7 +177,8 @@ class CatalogFacts:
         return quoted(str(found[0][ordinal])) if found else None
 
     def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
-        return routines.described(what, oid, self._objects, pretty=pretty) if self._objects.catalog.routines else None
+        objects = self._objects
+        return routines.described(what, oid, objects, pretty=pretty) if objects.catalog.has_routines else None
 
     def routine_oid(self, text: str) -> int | None:
         return routines.routine_oid(text, self._objects.catalog) if self._objects.catalog.routines else None

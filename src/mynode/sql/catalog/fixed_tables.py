@@ -264,10 +264,6 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_tablespace": Filling(
         "oid spcname spcowner", always((1663, "pg_default", OWNER), (1664, "pg_global", OWNER))
     ),
-    "pg_catalog.pg_extension": Filling(
-        "oid extname extowner extnamespace extrelocatable extversion",
-        always((13_556, "plpgsql", OWNER, SYSTEM_SCHEMAS[PG_CATALOG], False, "1.0")),
-    ),
     "pg_catalog.pg_language": Filling(
         "oid lanname lanowner",
         always((12, "internal", OWNER), (13, "c", OWNER), (14, "sql", OWNER), (13_560, "plpgsql", OWNER)),

@@ -10,7 +10,18 @@ from collections.abc import Sequence
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.values.types import ANY_ARRAY, JSONB, TEXT, Category, SqlType, has_rows, is_comparable
+from mynode.values.types import (
+    ANY_ARRAY,
+    CITEXT,
+    HSTORE,
+    JSONB,
+    TEXT,
+    TSVECTOR,
+    VARCHAR,
+    SqlType,
+    has_rows,
+    is_comparable,
+)
 
 METHODS: Final = {"btree": 403, "hash": 405, "gist": 783, "gin": 2742, "brin": 3580, "spgist": 4000}
 """The oids in `pg_am`."""
@@ -36,13 +47,19 @@ class OperatorClass(Frozen):
         """Whether a column of this type can have the class."""
         if self.type is ANY_ARRAY:
             return type_.element is not None and is_comparable(type_) and not has_rows(type_)
-        return type_.base is self.type or (self.type is TEXT and type_.category is Category.STRING)
+        return type_.base is self.type or (self.type is TEXT and type_.base in (VARCHAR, CITEXT))
 
 
 CLASSES: Final = (
     OperatorClass(10064, "array_ops", "gin", ANY_ARRAY, "elements"),
     OperatorClass(10090, "jsonb_ops", "gin", JSONB, "documents"),
     OperatorClass(10091, "jsonb_path_ops", "gin", JSONB, "paths", is_default=False),
+    OperatorClass(10073, "tsvector_ops", "gin", TSVECTOR, "text_search.terms"),
+    OperatorClass(10072, "tsvector_ops", "gist", TSVECTOR, "text_search.terms"),
+    OperatorClass(16320, "gin_trgm_ops", "gin", TEXT, "extensions.trigram_terms", False, "pg_trgm"),
+    OperatorClass(16321, "gist_trgm_ops", "gist", TEXT, "extensions.trigram_terms", False, "pg_trgm"),
+    OperatorClass(16322, "gin_hstore_ops", "gin", HSTORE, "extensions.hstore", extension="hstore"),
+    OperatorClass(16323, "gist_hstore_ops", "gist", HSTORE, "extensions.hstore", extension="hstore"),
 )
 
 

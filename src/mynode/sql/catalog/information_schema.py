@@ -32,6 +32,7 @@ from mynode.values.types import (
     Row,
     SqlType,
     Value,
+    extension_of,
 )
 
 
@@ -203,6 +204,8 @@ def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
     most_bytes = None if type_.base not in (TEXT, VARCHAR, BPCHAR) else 4 * length if length else _MOST_BYTES
     fields = type_.name.partition(" ")[2].upper() if type_.base is INTERVAL else None
     names = _of_type(catalog, type_.oid, facts_of(type_).name)
+    if extension := catalog.additions.extension(extension_of(type_) or ""):
+        kind, names = kind if type_.element else "USER-DEFINED", (names[0], extension.schema, names[2])
     return kind, length, most_bytes, *number, digits, fields or None, *names
 
 

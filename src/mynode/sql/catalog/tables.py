@@ -20,7 +20,7 @@ from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
 from mynode.relation.roles import identity
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions, routines
+from mynode.sql.binding.late import extensions, partitions, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
@@ -58,6 +58,8 @@ FILLINGS: Final = {
     **ACCESS_TABLES,
     **STATISTICS_TABLES,
 }
+_OF_ADDITIONS: Final = ("pg_catalog.pg_extension", "pg_catalog.pg_available_extension", "pg_catalog.pg_ts_")
+"""How the names of the tables begin that `sql.extensions` fills even if nothing was added to the database."""
 _OF_CURRENT_ROLE: Final = frozenset(
     f"information_schema.{name}" for name in ("enabled_roles", "applicable_roles", "administrable_role_authorizations")
 )
@@ -151,7 +153,8 @@ def _zones(now: datetime) -> Iterator[Row]:
 
 def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
     filling = FILLINGS.get(name)
-    for each in (filling, routines.FILLINGS.get(name) if objects.catalog.routines else None):
+    added = extensions.FILLINGS.get(name) if objects.catalog.additions or name.startswith(_OF_ADDITIONS) else None
+    for each in (filling, routines.FILLINGS.get(name) if objects.catalog.has_routines else None, added):
         if each is not None:
             yield from completed(name, each.columns, each.rows(objects))
     if objects.catalog.has_partitions and (each := partitions.FILLINGS.get(name)) is not None:

@@ -7,10 +7,12 @@ from functools import cache
 from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.sql.functions.late import schema_prefix
 from mynode.values.types import (
     ANY_ARRAY,
     BPCHAR,
     BYTEA,
+    CITEXT,
     INTEGER,
     INTERVAL,
     NAME,
@@ -23,6 +25,7 @@ from mynode.values.types import (
     Row,
     SqlType,
     array_of,
+    extension_of,
     interval_name,
     range_within,
     type_of_oid,
@@ -60,10 +63,16 @@ regoperator 2204 v i p regoperatorin 2216 regoperatorout 2217 regoperatorrecv 24
 regclass 2205 v i p regclassin 2218 regclassout 2219 regclassrecv 2452 regclasssend 2453
 regtype 2206 v i p regtypein 2220 regtypeout 2221 regtyperecv 2454 regtypesend 2455
 uuid 2950 r c p uuid_in 2952 uuid_out 2953 uuid_recv 2961 uuid_send 2962
+tsvector 3614 r i x tsvectorin 3610 tsvectorout 3611 tsvectorrecv 3639 tsvectorsend 3638
+tsquery 3615 r i p tsqueryin 3612 tsqueryout 3613 tsqueryrecv 3641 tsquerysend 3640
+regconfig 3734 v i p regconfigin 3736 regconfigout 3737 regconfigrecv 3738 regconfigsend 3739
+regdictionary 3769 v i p regdictionaryin 3771 regdictionaryout 3772 regdictionaryrecv 3773 regdictionarysend 3774
 jsonb 3802 r i x jsonb_in 3806 jsonb_out 3804 jsonb_recv 3805 jsonb_send 3803
 jsonpath 4072 r i x jsonpath_in 4001 jsonpath_out 4003 jsonpath_recv 4002 jsonpath_send 4004
 regnamespace 4089 v i p regnamespacein 4084 regnamespaceout 4085 regnamespacerecv 4087 regnamespacesend 4088
 regrole 4096 v i p regrolein 4098 regroleout 4092 regrolerecv 4094 regrolesend 4095
+citext 16300 r i x citextin 16310 citextout 16311 citextrecv 16312 citextsend 16313
+hstore 16302 r i x hstore_in 16314 hstore_out 16315 hstore_recv 16316 hstore_send 16317
 """
 """Name, oid, whether it is passed by value or by reference, how it is aligned and stored (as in `pg_type`), and the
 functions for input and output as text and as bytes, with their oids."""
@@ -99,7 +108,7 @@ class TypeFacts(Frozen):
         if self.type.base is NAME:
             return C_COLLATION
         element = self.type.element or self.type
-        is_text = element.category is Category.STRING and element.length < 0
+        is_text = (element.category is Category.STRING and element.length < 0) or element is CITEXT
         return DEFAULT_COLLATION if is_text else 0
 
 
@@ -178,7 +187,7 @@ _CSTRING, _INTERNAL, _ANY_ENUM, _ANY_RANGE, _ANY_MULTIRANGE = 2275, 2281, 3500, 
 
 def conversion_functions() -> dict[int, tuple[str, tuple[int, ...], int]]:
     """The functions that read and write values, by their oids: the name, and the types of parameters and result."""
-    of_types = {facts.functions: oid for oid, facts in type_facts().items()}
+    of_types = {facts.functions: oid for oid, facts in type_facts().items() if not extension_of(facts.type)}
     of_types |= {_functions(_OF_ARRAYS.split()): ANY_ARRAY.oid, _functions(_OF_ENUMS.split()): _ANY_ENUM}
     of_types |= {_functions(_OF_RANGES.split()): _ANY_RANGE, _functions(_OF_MULTIRANGES.split()): _ANY_MULTIRANGE}
     found: dict[int, tuple[str, tuple[int, ...], int]] = {}
@@ -216,7 +225,8 @@ def facts_of(type_: SqlType) -> TypeFacts:
 
 def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
     """The rows of `pg_type` for these types, or for all built-in types."""
-    for facts in map(facts_of, types) if types else type_facts().values():
+    built_in = (facts for facts in type_facts().values() if not extension_of(facts.type))
+    for facts in map(facts_of, types) if types else built_in:
         type_ = facts.type
         element = 0 if type_.element is None else type_.element.oid
         functions = _as_objects(facts.functions)
@@ -226,7 +236,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
                 facts.name,
                 type_.length,
                 facts.by_value,
-                "C" if type_.fields else type_.category.value,
+                "C" if type_.fields else "S" if type_ is CITEXT else type_.category.value,
                 type_.preferred,
             ),
             *(
@@ -251,7 +261,7 @@ def format_type(oid: int, modifier: int | None) -> str:
         return _NO_TYPES.get(oid, "???")
     if type_.element is not None:
         return f"{format_type(type_.element.oid, modifier)}[]"
-    name = "character" if type_ is BPCHAR and modifier != -1 else type_.name
+    name = "character" if type_ is BPCHAR and modifier != -1 else schema_prefix(extension_of(type_)) + type_.name
     if modifier is None or modifier < 0:
         return name
     if type_ in TEXTS:

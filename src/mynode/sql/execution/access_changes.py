@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     InvalidSchemaNameError,
     UndefinedTableError,
 )
-from mynode.relation.catalog import mark_access_changed, put_object
+from mynode.relation.catalog import mark_access_changed, put_additions, put_object
 from mynode.relation.databases import move_old_defaults
 from mynode.relation.roles import (
     CREATE,
@@ -215,6 +215,10 @@ class _AccessChange:
             raise denied(where, CREATE)
 
     def _reassign(self, old: set[int], new: int) -> None:
+        additions = self._catalog.additions.changed(
+            lambda each: replace(each, owner=new) if each.owner in old else each
+        )
+        put_additions(self._transaction, additions)
         for on in list(objects_in(self._catalog)):
             pause_if_due()
             changed = replace(on, owner=new) if on.owner in old else on

@@ -280,5 +280,10 @@ def _uses(catalog: Catalog, role: Role) -> Iterator[str]:
         for default in on.default_grants if isinstance(on, Schema | Database) else ():
             if role.id in (default.creator, *(grant.role for grant in default.grants)):
                 yield f"default privileges in {name}"
+    yield from (
+        f"owner of {type(each).__name__.lower()} {each.name}"
+        for each in catalog.additions.all()
+        if each.owner == role.id
+    )
     for schema in catalog.schemas.values():
         yield from (f"owner of type {type_.name}" for type_ in schema.types if type_.owner == role.id)

@@ -46,7 +46,7 @@ from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
-from mynode.values.types import composite_type, enum_type
+from mynode.values.types import SqlType, composite_type, enum_type, is_late_type
 
 
 def when_settled(execute: Execute) -> Execute:
@@ -76,6 +76,21 @@ def when_upgraded(execute: Execute, node: plan.SchemaPlan) -> Execute:
     return run
 
 
+def _types_in(node: plan.SchemaPlan) -> Iterator[SqlType]:
+    """The types that the plan stores in the catalog."""
+    types: list[SqlType] = []
+    match node:
+        case plan.CreateTable(table=owner) | plan.CreateTableAs(table=owner) | plan.CreateView(view=owner):
+            types = [column.type for column in owner.columns]
+        case plan.AlterTable(alteration=plan.Alteration() as after):
+            types = [column.type for column in after.table.columns]
+        case plan.ChangeTypes():
+            types = [each.type for schema in node.schemas for each in schema.types]
+    for type_ in types:  # The list grows during the loop.
+        types += [entry for _, entry in (type_.element or type_).fields]
+        yield type_
+
+
 def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
     """What the plan stores in fields that are new in format 3."""
     parts: tuple[object, ...] = ()
@@ -88,6 +103,7 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
             parts = node.after
         case plan.AlterTable(alteration=plan.Alteration() as after):
             parts = (*after.table.checks, *after.table.foreign_keys, *after.indexes)
+    yield from (f"the type {type_}" for type_ in _types_in(node) if is_late_type(type_))
     for each in parts:
         match each:
             case Index(nulls_are_equal=True):

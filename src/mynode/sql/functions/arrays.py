@@ -318,7 +318,7 @@ _KEPT: Final = 1_024
 
 @lru_cache(_KEPT)
 def functions_for(single: SqlType) -> Sequence[Function]:
-    """The operators and functions for a type of row values or an enumerated type, and for arrays of it."""
+    """The operators and functions for a type of row values, an enumerated or a late type, and for arrays of it."""
     array = array_of(single) or single
     own = _of_enum(single, array) if single.labels else _comparisons(single) if is_comparable(single) else ()
     return (*own, *_of(array, single))
@@ -450,8 +450,8 @@ def _array_agg(
 
 @lru_cache(_KEPT)
 def array_agg_of(element: SqlType) -> Aggregate:
-    """`array_agg` for row values of this type."""
-    return _array_agg(element, array_of(element) or element, within_limits)
+    """`array_agg` for a type that is not among the built-in ones."""
+    return _array_agg(element, array_of(element) or element, within_limits if element.element is None else nested)
 
 
 ARRAY_AGGREGATES: Final = (

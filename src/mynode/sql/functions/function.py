@@ -32,6 +32,7 @@ class Function:
         rows: if it returns rows, this is called instead of `implementation`, with the same arguments. It returns the
             values of the only column, or tuples.
         routine: the definition of a user-defined function.
+        extension: the extension to which it belongs.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Function:
     columns: tuple[tuple[str, SqlType], ...] = ()
     rows: Callable[..., Iterable[Value]] | None = None
     routine: Routine | None = None
+    extension: str | None = None
 
     def parameters_for(self, count: int) -> tuple[SqlType, ...]:
         """The types of the parameters for a call with `count` arguments; fewer if it does not accept that many."""

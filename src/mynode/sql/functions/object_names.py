@@ -30,6 +30,7 @@ from mynode.values.types import (
     TEXT,
     ObjectId,
     SqlType,
+    extension_of,
     type_from_text,
     type_of_oid,
 )
@@ -127,7 +128,7 @@ def _find_type(context: _Context, text: str) -> ObjectId | None:
     """The type with this name in SQL, such as `double precision[]`, or in `pg_type`, such as `pg_catalog._float8`."""
     name, brackets = _ARRAY_BOUNDS.subn("", text.strip())
     spelled = _PADDING.sub("", " ".join(name.split())).removeprefix("pg_catalog.")
-    if (found := type_from_text(spelled + "[]" * brackets)) is not None:
+    if (found := type_from_text(spelled + "[]" * brackets)) is not None and extension_of(found) is None:
         return ObjectId(found.oid, str(found.base))
     if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
         return None
@@ -141,7 +142,7 @@ def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
     if not oid:
         return ObjectId(0, _NONE)
     known = type_of_oid(oid) if kind is REGTYPE else None
-    name = context.facts().name_of(kind, oid) if known is None else str(known)
+    name = context.facts().name_of(kind, oid) if known is None or extension_of(known) else str(known)
     return ObjectId(oid, name or str(oid))
 
 

@@ -23,8 +23,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from difflib import get_close_matches
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.process.imports import LateModule
@@ -54,6 +55,7 @@ from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
 from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
+from mynode.sql.functions.late import installed, is_late, late_functions, owners
 from mynode.sql.functions.mathematics import MATHEMATICS
 from mynode.sql.functions.number_reading import NUMBER_READING
 from mynode.sql.functions.number_templates import NUMBER_TEMPLATES
@@ -72,25 +74,31 @@ from mynode.sql.functions.system import SYSTEM
 from mynode.sql.functions.times import TIMES
 from mynode.sql.functions.trigonometry import TRIGONOMETRY
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
-from mynode.sql.syntax.other_databases import hint_for_function, refuse_full_text
+from mynode.sql.syntax.keywords import quoted
+from mynode.sql.syntax.other_databases import hint_for_function
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.compare import has_labels
 from mynode.values.types import (
     ANY,
     ANY_ARRAY,
     BIGINT,
+    CITEXT,
     FLOAT,
     INTEGER,
+    JSONB,
     RANGE_NAMES,
     REAL,
+    RECORD,
     SAME_AS_TEXT,
     TEXT,
     UNKNOWN,
+    UUID,
     VECTORS,
     Category,
     SqlType,
     array_of,
     has_rows,
+    is_late_type,
     range_within,
 )
 
@@ -161,7 +169,7 @@ def resolve_operator(
     symbol: str, types: Sequence[SqlType], position: int, *, untyped_parameter: bool = False
 ) -> Function:
     """The operator for one or two operand types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
-    chosen = _operators_for(symbol, tuple(types), untyped_parameter)
+    chosen = _operators_for(symbol, tuple(types), untyped_parameter, installed())
     if len(chosen) == 1:
         return chosen[0]
     operands = f"{types[0]} {symbol} {types[1]}" if len(types) == 2 else f"{symbol} {types[0]}"
@@ -181,7 +189,7 @@ def resolve_function(
     name: str, types: Sequence[SqlType], position: int, *, untyped_parameter: bool = False
 ) -> Function:
     """The function for arguments of these types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
-    chosen = _functions_for(name, tuple(types), untyped_parameter)
+    chosen = _functions_for(name, tuple(types), untyped_parameter, installed())
     if len(chosen) == 1:
         return chosen[0]
     if chosen:
@@ -194,14 +202,14 @@ def resolve_function(
 
 
 def undefined_function(name: str, types: Sequence[SqlType], position: int) -> UndefinedFunctionError:
-    """The error for a call that fits no function. Raises `FeatureNotSupportedError` for full-text search."""
-    refuse_full_text(name, position)
+    """The error for a call that fits no function."""
     call = f"{name}({', '.join(map(str, types))})"
     return UndefinedFunctionError(f"function {call} does not exist", position=position, hint=_hint(name))
 
 
-def is_function(name: str) -> bool:
-    return name in _FUNCTIONS or name in RANGE_NAMES
+def is_function(name: str, schema: str | None = None) -> bool:
+    """Whether a call can mean a function that is built in, or that belongs to an installed extension."""
+    return (schema is None and (name in _FUNCTIONS or name in RANGE_NAMES)) or is_late(name, schema)
 
 
 def is_aggregate(name: str) -> bool:
@@ -218,7 +226,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
     candidates = [aggregate for aggregate in AGGREGATES if aggregate.name == name]
     fitting = [aggregate for aggregate in candidates if aggregate.parameter is None or _takes(aggregate, arguments)]
     given = arguments[0] if arguments else None
-    if name == "array_agg" and given is not None and (given.fields or given.labels):
+    if name == "array_agg" and given is not None and (given.fields or given.labels or is_late_type(given)):
         return array_agg_of(given)
     if given is not None and (single := range_within(given)) is not None and len(arguments) == 1:
         if name in _RANGE_AGGREGATES and given.element is None:
@@ -227,7 +235,9 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return array_agg_of(given)
     if name in ("min", "max") and given is not None and given.labels:
         return extreme_of_enum(name, given)
-    for wanted in (given, TEXT if given in (UNKNOWN, *SAME_AS_TEXT) else None):
+    if name in ("min", "max") and given is CITEXT:
+        return replace(resolve_aggregate(name, (UUID,), position), parameter=given, result=given)
+    for wanted in (given, TEXT if given in (UNKNOWN, CITEXT, *SAME_AS_TEXT) else None):
         for aggregate in fitting:
             if aggregate.parameter is wanted or len(fitting) == 1:
                 return aggregate
@@ -244,12 +254,23 @@ def _takes(aggregate: Aggregate, arguments: Sequence[SqlType]) -> bool:
 
 
 @lru_cache(_CACHED_CHOICES)
-def _operators_for(symbol: str, types: tuple[SqlType, ...], untyped_parameter: bool) -> list[Function]:
+def _operators_for(
+    symbol: str, types: tuple[SqlType, ...], untyped_parameter: bool, extensions: tuple[str, ...]
+) -> list[Function]:
     """The operators that are left after rule 4. Callers share the list, so they must not change it."""
     enum = next((type_ for type_ in types if type_.category is Category.ENUM), None)
     if enum is not None and len(types) == 2 and all(type_ in (enum, UNKNOWN) for type_ in types):
         return comparisons_of_enum(symbol, enum)
     candidates = _candidates(_OPERATORS.get(symbol, ()), symbol, types)
+    chosen = _operators_among(candidates, types, untyped_parameter)
+    if _may_be_late(chosen, types) or (symbol == "@@" and JSONB not in types):
+        return _operators_among(_with_late(candidates, symbol, types, extensions), types, untyped_parameter)
+    return chosen
+
+
+def _operators_among(
+    candidates: Sequence[Function], types: tuple[SqlType, ...], untyped_parameter: bool
+) -> list[Function]:
     types = tuple(map(_plain, types))
     if len(types) == 2 and REAL in types and types[0].category is types[1].category:
         types = types if types[0] is types[1] else (FLOAT, FLOAT)
@@ -262,18 +283,46 @@ def _operators_for(symbol: str, types: tuple[SqlType, ...], untyped_parameter: b
 
 
 @lru_cache(_CACHED_CHOICES)
-def _functions_for(name: str, types: tuple[SqlType, ...], untyped_parameter: bool) -> list[Function]:
+def _functions_for(
+    name: str, types: tuple[SqlType, ...], untyped_parameter: bool, extensions: tuple[str, ...]
+) -> list[Function]:
     """The functions that are left after rule 4. Callers share the list, so they must not change it."""
     candidates = _candidates(_FUNCTIONS.get(name, ()), name, types)
-    return _choose_or_narrow(candidates, tuple(map(_plain, types)), untyped_parameter)
+    plain = tuple(map(_plain, types))
+    chosen = _choose_or_narrow(candidates, plain, untyped_parameter)
+    if _may_be_late(chosen, types):
+        return _choose_or_narrow(_with_late(candidates, name, types, extensions), plain, untyped_parameter)
+    return chosen
+
+
+def _may_be_late(chosen: Sequence[Function], types: Sequence[SqlType]) -> bool:
+    return len(chosen) != 1 or any(map(is_late_type, types))
+
+
+def _with_late(
+    known: Sequence[Function], name: str, types: Sequence[SqlType], extensions: Sequence[str]
+) -> Sequence[Function]:
+    """The candidates, and those of `late`. One that takes and returns any row is made for the row type at hand."""
+    late = [
+        _for_rows(each, types[0]) if each.result is RECORD and not each.columns and types and types[0].fields else each
+        for each in late_functions(name, extensions)
+    ]
+    made = {each.parameters for each in late}
+    return (*(each for each in known if each.parameters not in made), *late)
+
+
+def _for_rows(function: Function, row: SqlType) -> Function:
+    parameters, implementation = (row, *function.parameters[1:]), partial(function.implementation, row)
+    return replace(function, parameters=parameters, result=row, implementation=implementation)
 
 
 def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) -> Sequence[Function]:
-    """The functions with this name, including those that are made for each row type and enumerated type."""
+    """The functions with this name, including those that are made for each row, enumerated, range or late type."""
     named = (RANGE_NAMES[name],) if name in RANGE_NAMES else types
     if (of_ranges := next(filter(None, map(range_within, named)), None)) is not None:
         known = (*known, *ranges.functions_of(of_ranges).get(name, ()))
-    single = next((type_.element or type_ for type_ in types if has_rows(type_) or has_labels(type_)), None)
+    own = (type_ for type_ in types if has_rows(type_) or has_labels(type_) or is_late_type(type_))
+    single = next((type_.element or type_ for type_ in own), None)
     if single is None:
         return known
     return (*known, *(each for each in (*functions_for(single), *populating(single)) if each.name == name))
@@ -350,8 +399,10 @@ def _accepts(function: Function, types: Sequence[SqlType]) -> bool:
 
 
 def _hint(name: str) -> str:
-    if name in _FUNCTIONS or name in _AGGREGATE_NAMES or name in WINDOW_FUNCTIONS:
+    if is_function(name) or name in _AGGREGATE_NAMES or name in WINDOW_FUNCTIONS:
         return "No function matches the given name and argument types. You might need to add explicit type casts."
+    if owners(name):
+        return f"Run CREATE EXTENSION {quoted(owners(name)[0] or '')}."
     elsewhere = hint_for_function(name)
     if elsewhere is not None:
         return elsewhere

@@ -17,7 +17,7 @@ from mynode.sql.inverted.classes import classes_of
 from mynode.sql.inverted.terms import Column, Terms
 from mynode.sql.plan.expressions import And, Call, Expression, Or, conjuncts, is_fixed
 from mynode.sql.plan.implication import all_imply
-from mynode.values.types import INTEGERS, TEXT, VARCHAR, SqlType, Value, holds_the_same
+from mynode.values.types import CITEXT, INTEGERS, TEXT, VARCHAR, SqlType, Value, holds_the_same
 
 
 class _Key(Frozen):
@@ -36,7 +36,9 @@ def search_for(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.IndexS
         index = scan.table.index(computed.path.name)
         if index and index.is_inverted and all(all_imply(conditions, each) for each in computed.conditions):
             pairs = zip(computed.keys, classes_of(scan.table, index), strict=True)
-            keys += [_Key(index.name, ordinal, _bare(value), terms) for ordinal, (value, terms) in enumerate(pairs)]
+            keys += [
+                _Key(index.name, ordinal, _bare(value, terms), terms) for ordinal, (value, terms) in enumerate(pairs)
+            ]
     return _search(And(tuple(conditions)), keys)
 
 
@@ -58,7 +60,7 @@ def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
     for ordinal, argument in enumerate(call.arguments):
         find = key.terms.finders.get((call.function.name, ordinal))
         others = (*call.arguments[:ordinal], *call.arguments[ordinal + 1 :])
-        if find is not None and _bare(argument) == key.value and all(map(is_fixed, others)):
+        if find is not None and _bare(argument, key.terms) == key.value and all(map(is_fixed, others)):
             return plan.IndexSearch((key.index,), call, others, _finding(find, key, len(others)))
     return None
 
@@ -84,10 +86,11 @@ def _combined(
     )
 
 
-def _bare(value: Expression) -> Expression:
+def _bare(value: Expression, terms: Terms) -> Expression:
     """The value without casts that keep its terms, such as that from `varchar[]` to `text[]`."""
     while isinstance(value, Call) and value.function.name == f"{CAST_SYMBOL}{value.type}":
         source, target = value.arguments[0].type, value.type
+        source = VARCHAR if source is CITEXT and terms.of_text else source
         if source is target or not _keeps_terms(source.element or source, target.element or target):
             break
         value = value.arguments[0]

@@ -56,7 +56,9 @@ class Terms(Frozen):
     Attributes:
         of_value: the terms of a value that is not NULL. They may repeat.
         finders: by the name of an operator or function, and the ordinal of its argument that is the column.
+        of_text: a CITEXT has the terms of its text.
     """
 
     of_value: Callable[[Any], Iterable[bytes]]
     finders: Mapping[tuple[str, int], Finder]
+    of_text: bool = False

@@ -35,6 +35,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.syntax.ast.windows import Exclusion
+from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.text import format_text
 from mynode.values.types import Value
@@ -103,7 +104,7 @@ def literal(value: Value) -> str:
     match value:
         case None:
             return "NULL"
-        case str() | Json():
+        case str() | Json() | Citext():
             return "'" + str(value).replace("'", "''") + "'"
         case bool() | int() | float() | Decimal():
             return format_text(value)

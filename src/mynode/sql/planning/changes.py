@@ -40,7 +40,7 @@ from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import INTEGER, JSONB, TEXT
+from mynode.values.types import HSTORE, INTEGER, JSONB, TEXT
 
 
 class _ChangedRows(Frozen):
@@ -297,9 +297,14 @@ class ChangePlanner:
             function = Function("array_set", (array, element.base, INTEGER), array, with_element, strict=False)
             subscript = binder.of_type(first.low, INTEGER, "a subscript", CastLevel.ASSIGNMENT)
             return Call(function, (before, binder.assigned(value, element, column.name), subscript))
+        if column.type is HSTORE and len(subscripts) == 1 and not first.is_slice and first.low is not None:
+            key = binder.of_type(first.low, TEXT, "a subscript", CastLevel.ASSIGNMENT)
+            operands = before, key, binder.assigned(value, TEXT, column.name)
+            return TypedCalls(self._parameters).function("hstore_set", operands, (), name.position)
         if column.type is not JSONB:
             raise FeatureNotSupportedError(
-                "only parts of a JSONB and elements of a one-dimensional array can be assigned", position=name.position
+                "only parts of a JSONB or HSTORE and elements of a one-dimensional array can be assigned",
+                position=name.position,
             )
         steps = [binder.bind(part.low or ast.NullLiteral(name.position)) for part in subscripts]
         new = binder.assigned(value, JSONB, column.name)

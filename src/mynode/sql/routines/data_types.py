@@ -26,6 +26,7 @@ from mynode.sql.binding.domains import in_domain
 from mynode.sql.binding.names import TableNames, domain_named, resolve_type, shown, use_types, user_type_with_schema
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.catalog.types import format_type
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.conversions import CAST_SYMBOL
@@ -328,7 +329,7 @@ def type_text(reference: TypeReference, catalog: Catalog) -> str:
         return shown(RelationKey(reference[0])) + "[]" * reference[1]
     found = user_type(reference, catalog)
     if found is None:
-        return PSEUDO_TYPES.get(reference) or str(type_of_oid(reference))
+        return PSEUDO_TYPES.get(reference) or format_type(reference, None)
     schema, type_ = found
     prefix = "" if schema in search_path() else f"{quoted(schema)}."
     return prefix + quoted(type_.name) + "[]" * (reference != type_.oid)

@@ -17,7 +17,7 @@ from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, functions_named, names_in, renamed
 from mynode.sql.binding.names import TableNames, shown, use_types
-from mynode.sql.binding.notes import taking_notes
+from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
@@ -108,10 +108,16 @@ def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, s
 
 
 def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
+    notes = notes_of(definition, catalog)
+    return set() if notes is None else {each.id for each in notes.routines.values()}
+
+
+def notes_of(definition: Definition, catalog: Catalog) -> Notes | None:
+    """What the parts of a definition mean; None for a view that has no meaning in this session."""
     owner, ids = definition.owner, ColumnIds()
     if isinstance(owner, View):
         bound = bound_view(owner, catalog)
-        return set() if bound is None else {each.id for each in bound.notes.routines.values()}
+        return None if bound is None else bound.notes
     if isinstance(owner, Table):
         columns = ids.of_table(owner, owner.name)
     else:
@@ -120,7 +126,7 @@ def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
     with as_stored(), taking_notes() as notes:
         binder = Binder(Scope((Source(owner.name, columns),)), ParameterTypes({}), ids, "stored expressions")
         binder.bind(parse_stored_expression(definition.text))
-    return {each.id for each in notes.routines.values()}
+    return notes
 
 
 def _drop_triggers(triggers: Sequence[tuple[Table | View, Trigger]], context: ExecutionContext) -> None:

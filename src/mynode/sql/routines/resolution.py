@@ -133,7 +133,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     for routine in named(node.schema, node.name, catalog):
         if (choice := _arranged(routine, node, given, catalog)) is not None:
             _add_candidate(candidates, choice)
-    may_be_built_in = node.schema is None and kind == "function" and is_function(node.name)
+    may_be_built_in = kind == "function" and is_function(node.name, node.schema)
     built_in = _built_in(node, given) if may_be_built_in else []
     best = choose([*built_in, *candidates], given, untyped_parameter=False)
     if may_be_built_in and (not best or best[0] in built_in):

@@ -19,7 +19,7 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execution, ExecutionContext, without_rows
-from mynode.sql.plan.result import Completion, Notice
+from mynode.sql.plan.result import Completion
 from mynode.sql.routines import syntax
 from mynode.sql.routines.data_types import DataType
 from mynode.sql.routines.definitions import change_routine, check_language
@@ -38,9 +38,6 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
         return _call(statement, tables, parameters)
     if isinstance(statement, syntax.Do):
         return _do(statement)
-    if isinstance(statement, syntax.CreatePlpgsql):
-        notice = Notice('extension "plpgsql" already exists, skipping')
-        return plan.Compiled(without_rows(lambda _: Completion("CREATE EXTENSION", -1, notices=(notice,))))
 
     def define(context: ExecutionContext) -> Completion:
         if not context.transaction.record_reads:

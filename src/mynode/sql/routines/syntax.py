@@ -121,10 +121,6 @@ class Do(Frozen):
     body: str
 
 
-class CreatePlpgsql(Frozen):
-    """`CREATE EXTENSION IF NOT EXISTS plpgsql [WITH] [SCHEMA name]`. The extension always exists."""
-
-
 class CreateTrigger(Frozen):
     """CREATE TRIGGER. `fields` are those of `relation.routines.Trigger` that need no look-up."""
 
@@ -160,7 +156,7 @@ class DropTrigger(Frozen):
 
 RoutineChange: TypeAlias = CreateRoutine | AlterRoutine | DropRoutine | CommentOnRoutine
 TriggerChange: TypeAlias = CreateTrigger | ChangeTriggers | DropTrigger
-Statement: TypeAlias = RoutineChange | TriggerChange | Do | CreatePlpgsql | ast.FunctionCall
+Statement: TypeAlias = RoutineChange | TriggerChange | Do | ast.FunctionCall
 """A `FunctionCall` stands for CALL."""
 
 
@@ -241,19 +237,7 @@ def _expression_text(cursor: Cursor) -> str:
     return cursor.text_since(start)
 
 
-def _create_plpgsql(cursor: Cursor) -> CreatePlpgsql:
-    _phrase(cursor, "create extension if not exists")
-    if cursor.word("an extension").value != "plpgsql":
-        raise cursor.unsupported("extensions are")
-    _accept(cursor, "with")
-    if _accept(cursor, "schema"):
-        cursor.word("a schema name")
-    return CreatePlpgsql()
-
-
 def _statement(cursor: Cursor) -> Statement:
-    if cursor.symbol == "CREATE" and cursor.following.value == "extension":
-        return _create_plpgsql(cursor)
     if cursor.token.value == "call":
         return _call(cursor)
     word = _expect(cursor, "do", "create", "alter", "drop", "comment")

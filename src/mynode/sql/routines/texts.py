@@ -8,7 +8,7 @@ from typing import Final
 
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import search_path
-from mynode.relation.routines import Aggregation, Parameter, Routine, Trigger
+from mynode.relation.routines import BUILT_IN_TRIGGERS, Aggregation, Parameter, Routine, Trigger
 from mynode.relation.schema import Table, View
 from mynode.sql.binding.definition_text import ExpressionPrinter, laid_out
 from mynode.sql.binding.names import shown
@@ -118,7 +118,8 @@ def trigger_definition(trigger: Trigger, relation: Table | View, catalog: Catalo
 def action_text(trigger: Trigger, catalog: Catalog) -> str:
     """The end of a trigger's definition."""
     arguments = ", ".join(map(string_literal, trigger.arguments))
-    return f"EXECUTE FUNCTION {name_text(catalog.routines[trigger.function])}({arguments})"
+    name = BUILT_IN_TRIGGERS.get(trigger.function) or name_text(catalog.routines[trigger.function])
+    return f"EXECUTE FUNCTION {name}({arguments})"
 
 
 def condition_text(trigger: Trigger, relation: Table | View, *, pretty: bool = False) -> str | None:

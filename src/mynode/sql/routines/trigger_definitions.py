@@ -17,7 +17,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import new_id, put_object
 from mynode.relation.roles import EXECUTE, OWNERSHIP, USAGE
-from mynode.relation.routines import Trigger
+from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
@@ -50,6 +50,7 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
     match statement:
         case syntax.CreateTrigger():
             new = _created(statement, relation, tables)
+            context.require_upgrade("triggers")
             old = triggers.get(new.name)
             if old is not None and (not statement.or_replace or old.is_constraint):
                 raise _duplicate(new.name, relation)
@@ -103,12 +104,7 @@ def _created(statement: syntax.CreateTrigger, relation: Table | View, tables: Ta
     _check_transition_tables(trigger, relation, has_columns=bool(statement.columns))
     if trigger.condition is not None:
         trigger = _with_condition(trigger, trigger.condition, relation)
-    function = find_routine(syntax.Signature(statement.function, ()), "function", tables.catalog)
-    if function.result != TRIGGER:
-        raise InvalidObjectDefinitionError(f"function {statement.function} must return type trigger")
-    tables.need(USAGE, tables.catalog.schemas[function.schema])
-    tables.need(EXECUTE, function)
-    check_needs(tables)
+    function = _function(statement.function, tables)
     slots: list[int] = []
     for column in statement.columns:
         if not isinstance(relation, Table):
@@ -117,7 +113,21 @@ def _created(statement: syntax.CreateTrigger, relation: Table | View, tables: Ta
         if slot in slots:
             raise DuplicateColumnError(f'column "{column.name}" specified more than once')
         slots.append(slot)
-    return replace(trigger, function=function.id, columns=tuple(slots))
+    return replace(trigger, function=function, columns=tuple(slots))
+
+
+def _function(name: ast.TableName, tables: TableNames) -> int:
+    """The id of a trigger function that the current role may use."""
+    for built_in, own_name in BUILT_IN_TRIGGERS.items():
+        if name.name == own_name and name.schema in (None, "pg_catalog"):
+            return built_in
+    function = find_routine(syntax.Signature(name, ()), "function", tables.catalog)
+    if function.result != TRIGGER:
+        raise InvalidObjectDefinitionError(f"function {name} must return type trigger")
+    tables.need(USAGE, tables.catalog.schemas[function.schema])
+    tables.need(EXECUTE, function)
+    check_needs(tables)
+    return function.id
 
 
 def _check_kind(trigger: Trigger, relation: Table | View, *, has_columns: bool) -> None:

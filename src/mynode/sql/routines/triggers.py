@@ -14,8 +14,9 @@ from typing import Final
 
 from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
-from mynode.relation.routines import Trigger
+from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
 from mynode.relation.schema import Table
+from mynode.sql.binding.late import text_search
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.objects import FIRST_ID, objects_of
@@ -42,7 +43,7 @@ class _Ready:
 
     def __init__(self, trigger: Trigger, table: Table, catalog: Catalog) -> None:
         routine = catalog.routines.get(trigger.function)
-        if routine is None:
+        if routine is None and trigger.function not in BUILT_IN_TRIGGERS:
             raise UndefinedFunctionError(f'the function of trigger "{trigger.name}" does not exist')
         self.trigger = trigger
         self.condition: RowsFunction | None = None
@@ -52,7 +53,11 @@ class _Ready:
             self.condition = Compiler((*old, *new)).rows(condition, ())
         self._row = rows_of(table)
         self._types = [self._row, self._row, *_OTHER_VARIABLES]
-        self._function = Instance(routine, (), self._row)
+        self._function = (
+            Instance(routine, (), self._row)
+            if routine
+            else text_search.vector_updater(trigger, table, catalog.additions)
+        )
         oid = FIRST_ID + table.id if table.id else objects_of(catalog).oid_of(table.key)
         arguments = Vector(trigger.arguments) if trigger.arguments else None
         self._facts = oid, table.name, table.name, table.schema, len(trigger.arguments), arguments
@@ -67,6 +72,8 @@ class _Ready:
         self, event: str, old: Row | None, new: Row | None, changed: _Changed | None, context: ExecutionContext
     ) -> Row | None:
         """Run the function. Returns the row that it returns."""
+        if not isinstance(self._function, Instance):
+            return new and self._function(old, new)
         trigger, names = self.trigger, self._row.names
         rows = [None if row is None else Record(names, row) for row in (new, old)]
         about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event

@@ -32,10 +32,10 @@ from mynode.sql.functions.object_names import read_name
 from mynode.sql.plan.expressions import Constant, Expression
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited
-from mynode.sql.syntax.keywords import string_literal
+from mynode.sql.syntax.keywords import quoted, string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.text import format_text
-from mynode.values.types import REGCLASS, Category, SqlType, Value
+from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
 
@@ -78,11 +78,15 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
             yield node.position, str(Name(Kind.TYPE, schema, node.name))
         elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
             yield node.position, str(Name(Kind.FUNCTION, routine.schema, routine.name))
+        elif isinstance(node, ast.TypeName | ast.FunctionCall) and node.schema is not None:
+            yield node.position, quoted(node.name)  # It belongs to an extension, which can move to another schema.
         elif isinstance(node, ast.StringLiteral) and (casts := notes.casts(node)):
             value = casts[0]
             type_, text = REGCLASS if id(node) in relations else value.type, node.value
             if type_ is REGCLASS:
                 text = _full_name(text, new)
+            elif isinstance(value, Constant) and type_ in SEARCH_NAMES:
+                text = str(value.value)
             elif _innermost(type_).category not in _READ_BY_SETTINGS:
                 continue
             elif isinstance(value, Constant):

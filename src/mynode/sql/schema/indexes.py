@@ -27,6 +27,7 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
+from mynode.sql.binding.late import extensions
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
@@ -67,6 +68,8 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
+    if draft.expressions and tables.catalog.additions:
+        draft = extensions.with_copies(table, draft, tables.catalog.additions)
     draft = with_checked_classes(table, draft, tables.catalog.additions)
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')

@@ -15,12 +15,11 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions, routines
+from mynode.sql.binding.late import extensions, inverted, partitions, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.show import show_columns, show_indexes, show_view_columns
-from mynode.sql.plan.result import Notice
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
@@ -71,9 +70,10 @@ class Planner:
                 return plan_analyze(statement, self._tables)
             case ast.Maintain(command, tables):
                 for name in tables:
-                    if command != "REINDEX" or not (self._tables.index(name) or self._tables.primary_key(name)):
-                        self._tables.find(name)
+                    self._tables.find(name)
                 return plan.Nothing(command)
+            case ast.Reindex():
+                return inverted.plan_reindex(statement, self._tables)
             case ast.LockTable():
                 return lock_tables(statement, self._tables)
             case ast.SetConstraints(names, deferred):
@@ -82,6 +82,8 @@ class Planner:
                 return plan.Notify(channel, payload)
             case ast.RoutineStatement(text):
                 return routines.plan_statement(text, self._tables, self._parameters)
+            case ast.ExtensionStatement(text):
+                return extensions.plan_statement(text)
             case ast.ShowColumns():
                 return self._show_columns(statement.table)
             case ast.ShowIndexes():
@@ -193,19 +195,10 @@ class Planner:
         table = replace(table, on_commit=statement.on_commit)
         return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data)
 
-    def _without_search(self, column: ast.ColumnDefinition) -> ast.ColumnDefinition:
-        """Turn a `tsvector` column into TEXT, so that a dump containing one can still be loaded."""
-        if column.type.name != "tsvector":
-            return column
-        message = f'full-text search is not supported yet: column "{column.name}" gets the type text'
-        self._tables.notices.append(Notice(message, FeatureNotSupportedError.sqlstate, "WARNING"))
-        return replace(column, type=replace(column.type, name="text"))
-
     def _create_table(self, statement: ast.CreateTable) -> plan.CreateTable:
         if statement.partition_of is not None:
             statement = partitions.written_out(statement, self._tables)
         statement = like.written_out(statement, self._tables)
-        statement = replace(statement, columns=tuple(map(self._without_search, statement.columns)))
         table = define_table(statement, self._schema_of(statement), self._ids)
         table = with_sequences(table, statement.columns, self._tables)
         table = replace(table, indexes=unique_indexes(statement, table, self._tables))

@@ -12,8 +12,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError
-
 _FUNCTIONS: Final = {
     "charindex": "strpos(text, part)",
     "curdate": "current_date",
@@ -115,24 +113,6 @@ _CLAUSES: Final = {
 """Hints for a clause that comes too late in the statement, by its first word."""
 
 _AFTER_A_COMMA: Final = frozenset(("an expression", "a column name", "a table name"))
-
-
-_FULL_TEXT: Final = frozenset(
-    (
-        *("phraseto_tsquery", "plainto_tsquery", "setweight", "to_tsquery", "to_tsvector", "ts_headline", "ts_rank"),
-        *("ts_rank_cd", "tsquery", "tsvector", "websearch_to_tsquery"),
-    )
-)
-
-
-def refuse_full_text(name: str, position: int) -> None:
-    """Raise `FeatureNotSupportedError` if a function or type belongs to full-text search."""
-    if name in _FULL_TEXT:
-        raise FeatureNotSupportedError(
-            "full-text search is not supported yet",
-            position=position,
-            hint="Find words with a regular expression: text ~* '\\mword\\M'.",
-        )
 
 
 def hint_for_function(name: str) -> str | None:

@@ -118,6 +118,9 @@ class UnaryOperator(Enum):
     ABSOLUTE = "@"
     SQUARE_ROOT = "|/"
     CUBE_ROOT = "||/"
+    QUERY_NOT = "!!"
+    AS_ARRAY = "%%"
+    AS_MATRIX = "%#"
 
 
 class BinaryOperator(Enum):
@@ -165,6 +168,17 @@ class BinaryOperator(Enum):
     HAS_ALL_KEYS = "?&"
     HAS_PATH = "@?"
     MATCHES_PATH = "@@"
+    MATCHES_QUERY = "@@@"
+    DISTANCE = "<->"
+    WORD_DISTANCE = "<<->"
+    WORD_DISTANCE_REVERSED = "<->>"
+    STRICT_WORD_DISTANCE = "<<<->"
+    STRICT_WORD_DISTANCE_REVERSED = "<->>>"
+    SIMILAR_WORD = "<%"
+    SIMILAR_WORD_REVERSED = "%>"
+    STRICTLY_SIMILAR_WORD = "<<%"
+    STRICTLY_SIMILAR_WORD_REVERSED = "%>>"
+    WITH_FIELDS = "#="
 
 
 class LogicalOperator(Enum):

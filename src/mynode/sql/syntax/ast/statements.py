@@ -69,6 +69,13 @@ TransactionControl: TypeAlias = Begin | Commit | Rollback | Savepoint | Rollback
 # --- statements with a plan -----------------------------------------------------------------------------------------
 
 
+class ExtensionStatement(Located):
+    """A statement about an extension or a text search object. `mynode.sql.extensions` parses its text."""
+
+    text: str
+    position: int
+
+
 class RoutineStatement(Located):
     """DO, CALL, or a statement about functions, procedures or triggers. `mynode.sql.routines` parses the text."""
 
@@ -281,6 +288,14 @@ class LockTable(Located):
     position: int
 
 
+class Reindex(Located):
+    """`REINDEX kind name`. The kind is `index`, `table`, `schema`, `database` or `system`."""
+
+    kind: str
+    name: TableName
+    position: int
+
+
 class Maintain(Located):
     """`VACUUM`, `ANALYZE` or `REINDEX`, with the tables that it names. `command` is the first word.
 
@@ -310,7 +325,9 @@ Statement: TypeAlias = (
     | Notify
     | SetConstraints
     | Maintain
+    | Reindex
     | RoutineStatement
+    | ExtensionStatement
     | LockTable
     | AccessChange
 )

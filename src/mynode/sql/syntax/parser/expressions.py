@@ -23,7 +23,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.limits import MAX_NESTING
-from mynode.base.sql_errors import InvalidSchemaNameError, SqlSyntaxError, UndefinedFunctionError
+from mynode.base.sql_errors import SqlSyntaxError, UndefinedFunctionError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import FUNCTION_ONLY, TABLE_OR_COLUMN_NAMES
 from mynode.sql.syntax.parser import powers
@@ -304,6 +304,9 @@ _PREFIXES: Final[dict[str, _Prefix]] = {
             ast.UnaryOperator.ABSOLUTE,
             ast.UnaryOperator.SQUARE_ROOT,
             ast.UnaryOperator.CUBE_ROOT,
+            ast.UnaryOperator.QUERY_NOT,
+            ast.UnaryOperator.AS_ARRAY,
+            ast.UnaryOperator.AS_MATRIX,
         )
     },
     "NOT": _not,
@@ -340,15 +343,16 @@ def _binary(operator: ast.BinaryOperator, power: int) -> _Infix:
 
 
 def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    """`left OPERATOR(schema.symbol) right`, which has the binding power OTHER for all symbols."""
+    """`left OPERATOR(schema.symbol) right`, with the binding power OTHER. The schema does not matter."""
     position = cursor.advance().position
     cursor.expect("(")
     while cursor.following.symbol == ".":
-        schema = cursor.word("a schema")
-        if schema.value != "pg_catalog":
-            raise InvalidSchemaNameError(f'schema "{schema.value}" has no operators', position=schema.position)
+        cursor.word("a schema")
         cursor.advance()
-    symbol = cursor.advance().symbol
+    token = cursor.advance()
+    symbol = token.text if token.text == "?" else token.symbol
+    if symbol == "?" and cursor.symbol in ("|", "&"):
+        symbol += cursor.advance().symbol
     cursor.expect(")")
     if symbol in _LIKES:
         return _like_by_symbol(cursor, left, symbol, position)
@@ -580,6 +584,17 @@ _INFIXES: Final[dict[str, _Infix]] = {
             ast.BinaryOperator.WITHOUT_PATH,
             ast.BinaryOperator.HAS_PATH,
             ast.BinaryOperator.MATCHES_PATH,
+            ast.BinaryOperator.MATCHES_QUERY,
+            ast.BinaryOperator.DISTANCE,
+            ast.BinaryOperator.WORD_DISTANCE,
+            ast.BinaryOperator.WORD_DISTANCE_REVERSED,
+            ast.BinaryOperator.STRICT_WORD_DISTANCE,
+            ast.BinaryOperator.STRICT_WORD_DISTANCE_REVERSED,
+            ast.BinaryOperator.SIMILAR_WORD,
+            ast.BinaryOperator.SIMILAR_WORD_REVERSED,
+            ast.BinaryOperator.STRICTLY_SIMILAR_WORD,
+            ast.BinaryOperator.STRICTLY_SIMILAR_WORD_REVERSED,
+            ast.BinaryOperator.WITH_FIELDS,
         )
     },
     PARAMETER: _Infix(powers.OTHER, _has_key),

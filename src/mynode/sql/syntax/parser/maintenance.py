@@ -8,7 +8,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
-from mynode.sql.syntax.parser.refused import AboutRoutines
+from mynode.sql.syntax.parser.refused import AboutExtensions, AboutRoutines
 from mynode.sql.syntax.tokens import END, STRING
 
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
@@ -21,6 +21,8 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
     kind = _COMMENTED.get(cursor.token.value.upper())
     if cursor.token.value in ("function", "procedure", "aggregate", "routine", "trigger"):
         raise AboutRoutines
+    if cursor.token.value in ("extension", "text"):
+        raise AboutExtensions
     if kind is None:
         raise cursor.unsupported(f"COMMENT ON {cursor.token.text.upper()} is")
     cursor.advance()
@@ -88,7 +90,7 @@ def _parse_options(cursor: Cursor) -> set[str]:
     return options
 
 
-def parse_reindex(cursor: Cursor) -> ast.Maintain:
+def parse_reindex(cursor: Cursor) -> ast.Reindex:
     """`REINDEX [(options)] {INDEX | TABLE | SCHEMA | DATABASE | SYSTEM} [CONCURRENTLY] name`."""
     position = cursor.advance().position
     if cursor.accept("("):
@@ -100,8 +102,7 @@ def parse_reindex(cursor: Cursor) -> ast.Maintain:
         raise cursor.error("INDEX", "TABLE", "SCHEMA", "DATABASE", "SYSTEM")
     cursor.advance()
     cursor.accept("CONCURRENTLY")
-    name = parse_table(cursor)
-    return ast.Maintain("REINDEX", (name,) if kind in ("index", "table") else (), position)
+    return ast.Reindex(kind, parse_table(cursor), position)
 
 
 _OPTIONS: Final = frozenset({"FULL", "FREEZE", "VERBOSE", "ANALYZE", "ANALYSE"})

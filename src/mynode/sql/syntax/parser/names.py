@@ -14,7 +14,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import FUNCTION_ONLY, UNRESERVED
-from mynode.sql.syntax.other_databases import hint_for_type, refuse_full_text
+from mynode.sql.syntax.other_databases import hint_for_type
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
@@ -158,7 +158,6 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         if schema not in TYPE_SCHEMAS:
             token = cursor.word("a type")
             return ast.TypeName(token.value, (), token.position, _parse_brackets(cursor), schema)
-    refuse_full_text(cursor.token.value, cursor.token.position)
     if cursor.symbol not in _TYPE_NAMES:
         raise cursor.error("a type")
     token = cursor.advance()

@@ -5,7 +5,6 @@ docs/differences.md has the same table.
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -20,10 +19,6 @@ REFUSED: Final = {
     "CREATE MATERIALIZED": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
     "CREATE FOREIGN": ("foreign tables are", "Copy the data with COPY."),
-    "CREATE EXTENSION": (
-        "extensions are",
-        "Functions such as gen_random_uuid() are built in.",
-    ),
     "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
     "CREATE STATISTICS": ("statistics are", "The planner estimates row counts automatically."),
     "CREATE TABLESPACE": ("tablespaces are", "Each node keeps all its data in one directory."),
@@ -52,21 +47,26 @@ _OF_ROUTINES: Final = frozenset(
         *(f"CREATE {word}" for word in ("FUNCTION", "PROCEDURE", "AGGREGATE", "ROUTINE", "TRIGGER", "CONSTRAINT")),
     )
 )
-_BUILT_IN_EXTENSION: Final = re.compile(r'EXTENSION\s+IF\s+NOT\s+EXISTS\s+"?plpgsql\b', re.IGNORECASE)
 
 
 class AboutRoutines(Exception):
     """Ends the parsing of a statement that has turned out to be an `ast.RoutineStatement`."""
 
 
+class AboutExtensions(Exception):
+    """The same for an `ast.ExtensionStatement`."""
+
+
 def refuse(cursor: Cursor, before: str = "") -> None:
     """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement.
 
-    Raises `AboutRoutines` if they begin a statement that `mynode.sql.routines` parses.
+    Raises `AboutRoutines` or `AboutExtensions` if they begin a statement that one of these packages parses.
     """
     words = f"{before} {cursor.token.value.upper()}".lstrip()
-    if words in _OF_ROUTINES or (words == "CREATE EXTENSION" and cursor.continues_with(_BUILT_IN_EXTENSION)):
+    if words in _OF_ROUTINES:
         raise AboutRoutines
+    if words in ("CREATE EXTENSION", "CREATE TEXT"):
+        raise AboutExtensions
     what, instead = REFUSED.get(words, (None, None))
     if what is not None:
         raise cursor.unsupported(what, instead)

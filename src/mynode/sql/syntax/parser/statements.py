@@ -124,7 +124,10 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
         raise cursor.error(*(word for word in _SHOWN if word in _EXPLAINABLE), "EXECUTE")
     start = cursor.token.position
     statement = parse(cursor)
-    if isinstance(statement, ast.AlterSystem | ast.CreateDatabase | ast.DropDatabase | ast.Maintain | ast.AccessChange):
+    if isinstance(
+        statement,
+        ast.AlterSystem | ast.CreateDatabase | ast.DropDatabase | ast.Maintain | ast.Reindex | ast.AccessChange,
+    ):
         command = cursor.text_since(start).split()[:2]
         raise FeatureNotSupportedError(
             f"EXPLAIN of {' '.join(command).upper()} is not supported: it has no plan", position=start
@@ -200,7 +203,13 @@ _DATA_STATEMENTS: Final[dict[str, Callable[[Cursor], ast.DataStatement]]] = {
     **_CHANGES,
 }
 _Explained: TypeAlias = (
-    ast.DataStatement | ast.SchemaChange | ast.AlterSystem | ast.DatabaseControl | ast.Maintain | ast.AccessChange
+    ast.DataStatement
+    | ast.SchemaChange
+    | ast.AlterSystem
+    | ast.DatabaseControl
+    | ast.Maintain
+    | ast.Reindex
+    | ast.AccessChange
 )
 _EXPLAINABLE: Final[dict[str, Callable[[Cursor], _Explained]]] = {
     **_DATA_STATEMENTS,

@@ -344,8 +344,7 @@ def parse_column_definition(
     name = cursor.name("a column name")
     column = _Column(ast.Identifier(name.value, name.position), f'for column "{name.value}" of table "{table.name}"')
     if has_type:
-        is_search = cursor.token.value == "tsvector"  # CREATE TABLE makes it a TEXT; other statements refuse it.
-        type_name = ast.TypeName("tsvector", (), cursor.advance().position) if is_search else parse_type(cursor)
+        type_name = parse_type(cursor)
     else:
         type_name = ast.TypeName("", (), name.position)
         if cursor.accept("WITH"):

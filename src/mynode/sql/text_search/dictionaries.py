@@ -1,0 +1,116 @@
+"""The templates of dictionaries, which turn the word of a token into a lexeme.
+
+| template | options             | result                                                                      |
+|----------|---------------------|-----------------------------------------------------------------------------|
+| simple   | stopwords, accept   | the word in lower case; with `accept = false`, it only drops stop words     |
+| snowball | language, stopwords | the stem of the word in lower case                                          |
+| unaccent | rules               | the word without accents, which the next dictionary then reads              |
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import cache, lru_cache
+from importlib.resources import files
+from typing import Final, TypeAlias
+
+from mynode.base.process.imports import LateModule, late_import
+from mynode.base.sql_errors import InvalidParameterValueError
+from mynode.relation.extensions import Dictionary
+from mynode.sql.text_search.accents import without_accents
+from mynode.values.portions import lower
+from mynode.values.text import parse_text
+from mynode.values.types import BOOLEAN
+
+LANGUAGES: Final = (
+    *("arabic", "armenian", "basque", "catalan", "danish", "dutch", "english", "finnish", "french", "german", "greek"),
+    *("hindi", "hungarian", "indonesian", "irish", "italian", "lithuanian", "nepali", "norwegian", "portuguese"),
+    *("romanian", "russian", "serbian", "spanish", "swedish", "tamil", "turkish", "yiddish"),
+)
+WITH_STOP_WORDS: Final = (
+    *("danish", "dutch", "english", "finnish", "french", "german", "hungarian", "italian", "nepali", "norwegian"),
+    *("portuguese", "russian", "spanish", "swedish", "turkish"),
+)
+TEMPLATES: Final = {"simple": 3_727, "snowball": 13_150, "unaccent": 16_333}
+"""Their oids."""
+_OPTIONS: Final = {"simple": ("stopwords", "accept"), "snowball": ("language", "stopwords"), "unaccent": ("rules",)}
+STOP_WORD: Final = ""
+_LONGEST_STEMMED: Final = 1_000
+"""In bytes."""
+_KEPT_STEMS: Final = 20_000
+_LONGEST_KEPT: Final = 40
+_KEPT_DICTIONARIES: Final = 256
+
+Lexize: TypeAlias = Callable[[str], str | None]
+"""Returns a word's lexeme, `STOP_WORD`, or None if the dictionary does not know the word."""
+
+
+@cache
+def _stop_words(language: str) -> frozenset[str]:
+    if language not in WITH_STOP_WORDS:
+        raise InvalidParameterValueError(
+            f'there is no list of stop words "{language}"', hint=f"Use one of {', '.join(WITH_STOP_WORDS)}."
+        )
+    with late_import("stop words"):
+        return frozenset(files(__package__).joinpath(f"stop_words/{language}.txt").read_text("utf-8").split())
+
+
+@cache
+def _stemmer(language: str) -> Callable[[str], str]:
+    """The library's own entry point would prefer another library, of any version, if that is installed."""
+    module = LateModule(f"snowballstemmer.{language}_stemmer", "stemming")
+    stem: Callable[[str], str] = getattr(module, f"{language.title()}Stemmer")().stemWord
+    return stem
+
+
+@lru_cache(_KEPT_STEMS)
+def _kept_stem(language: str, word: str) -> str:
+    return _stemmer(language)(word)
+
+
+def _stem(language: str, word: str) -> str:
+    if len(word) <= _LONGEST_KEPT:
+        return _kept_stem(language, word) or word
+    return (_stemmer(language)(word) or word) if len(word.encode()) <= _LONGEST_STEMMED else word
+
+
+@lru_cache(_KEPT_DICTIONARIES)
+def lexizer(dictionary: Dictionary) -> Lexize:
+    """The function of a dictionary. Raises `InvalidParameterValueError` if its options are wrong."""
+    options, template = dict(dictionary.options), dictionary.template
+    for name in options.keys() - _OPTIONS[template]:
+        raise InvalidParameterValueError(f'unrecognized {template} dictionary parameter: "{name}"')
+    if template == "unaccent":
+        if options.get("rules") != "unaccent":
+            raise InvalidParameterValueError("the only rules for removing accents are RULES = 'unaccent'")
+        return lambda word: None if (plain := without_accents(word)) == word else plain
+    stop_words = _stop_words(options["stopwords"]) if "stopwords" in options else ()
+    language = options.get("language", "").lower()
+    if template == "snowball" and language not in (*LANGUAGES, "porter"):
+        raise InvalidParameterValueError(f'no Snowball stemmer available for language "{language}"')
+    accepts = parse_text(options.get("accept", "true"), BOOLEAN)
+
+    def lexize(word: str) -> str | None:
+        word = word.lower() if word.isascii() else lower(word)
+        if not word or word in stop_words:
+            return STOP_WORD
+        return _stem(language, word) if language else word if accepts else None
+
+    return lexize
+
+
+def first_lexeme(dictionaries: Sequence[Dictionary]) -> Lexize:
+    """The function that asks the dictionaries in order until one knows the word. `unaccent` only changes the word."""
+    steps = [(lexizer(each), each.template == "unaccent") for each in dictionaries]
+    if len(steps) == 1 and not steps[0][1]:
+        return steps[0][0]
+
+    def lexize(word: str) -> str | None:
+        for step, is_filter in steps:
+            if (found := step(word)) is not None:
+                if not is_filter:
+                    return found
+                word = found
+        return None
+
+    return lexize

@@ -1,0 +1,190 @@
+"""The built-in configurations and dictionaries, and how names and calls find them and those of users.
+
+A value of `regconfig` or `regdictionary` is a name: `english` for a built-in object, and `public.mine` for any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cache, lru_cache, partial
+from typing import Final, TypeVar
+
+from mynode.base.sql_errors import InvalidNameError, UndefinedObjectError
+from mynode.relation.extensions import NO_ADDITIONS, Additions, Configuration, Dictionary
+from mynode.relation.names import search_path
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.late import current_additions
+from mynode.sql.functions.object_names import read_name
+from mynode.sql.plan.expressions import Call, Constant
+from mynode.sql.syntax.keywords import quoted
+from mynode.sql.text_search.dictionaries import LANGUAGES, WITH_STOP_WORDS
+from mynode.sql.text_search.parser import Kind
+from mynode.values.types import REGCONFIG, SEARCH_NAMES, TEXTS, SqlType, Value
+
+BUILT_IN: Final = "pg_catalog"
+UNACCENT_OID: Final = 16_330
+PARSER_OID: Final = 3_722
+_FIRST_LANGUAGE_OID: Final = 13_151
+_SETTING: Final = "default_text_search_config"
+_OF_ASCII: Final = (Kind.ASCIIWORD, Kind.ASCIIHWORD, Kind.HWORD_ASCIIPART)
+_OF_LETTERS: Final = (Kind.WORD, Kind.HWORD, Kind.HWORD_PART)
+_NOT_INDEXED: Final = (Kind.BLANK, Kind.TAG, Kind.PROTOCOL, Kind.ENTITY)
+_KEPT_CALLS: Final = 1_024
+
+Object = TypeVar("Object", Configuration, Dictionary)
+
+_SIMPLE: Final = Dictionary(3_765, BUILT_IN, "simple", "simple")
+_STEMMERS: Final = {
+    language: Dictionary(
+        _FIRST_LANGUAGE_OID + 2 * ordinal,
+        BUILT_IN,
+        f"{language}_stem",
+        "snowball",
+        (("language", language), *[("stopwords", language)] * (language in WITH_STOP_WORDS)),
+    )
+    for ordinal, language in enumerate(LANGUAGES)
+}
+
+
+def _built_in(oid: int, name: str, words: Dictionary) -> Configuration:
+    in_ascii = _STEMMERS["english"] if name in ("hindi", "russian") else words
+    special = dict.fromkeys(_OF_ASCII, in_ascii) | dict.fromkeys(_OF_LETTERS, words)
+    mapping = tuple((kind.value, (special.get(kind, _SIMPLE),)) for kind in Kind if kind not in _NOT_INDEXED)
+    return Configuration(oid, BUILT_IN, name, mapping)
+
+
+_DICTIONARIES: Final = (_SIMPLE, *_STEMMERS.values())
+_CONFIGURATIONS: Final = {
+    "simple": _built_in(3_748, "simple", _SIMPLE),
+    **{language: _built_in(stemmer.id + 1, language, stemmer) for language, stemmer in _STEMMERS.items()},
+}
+
+
+def configurations(additions: Additions) -> Sequence[Configuration]:
+    """All configurations of a database."""
+    return (*_CONFIGURATIONS.values(), *additions.configurations)
+
+
+def dictionaries(additions: Additions) -> Sequence[Dictionary]:
+    """All dictionaries of a database, including that of the extension unaccent."""
+    extension = additions.extension("unaccent")
+    if extension is None:
+        return (*_DICTIONARIES, *additions.dictionaries)
+    unaccent = Dictionary(UNACCENT_OID, extension.schema, "unaccent", "unaccent", (("rules", "unaccent"),))
+    return (*_DICTIONARIES, unaccent, *additions.dictionaries)
+
+
+def look_up(known: Sequence[Object], schema: str | None, name: str) -> Object | None:
+    """The object in this schema, or the first one on the search path."""
+    named = [each for each in known if each.name == name]
+    path = (BUILT_IN, *search_path()) if schema is None else (schema,)
+    return next((each for place in path for each in named if each.schema == place), None)
+
+
+def _named(known: Sequence[Object], text: str, kind: str) -> Object:
+    parts = read_name(text)
+    if parts is None:
+        raise InvalidNameError("invalid name syntax")
+    is_number = text.isascii() and text.isdigit()
+    found = next((each for each in known if str(each.id) == text), None) if is_number else look_up(known, *parts)
+    if found is None and parts == (None, "unaccent"):  # Like other members of extensions, it needs no search path.
+        found = next((each for each in known if each.id == UNACCENT_OID), None)
+    if found is None:
+        raise UndefinedObjectError(f'text search {kind} "{".".join(filter(None, parts))}" does not exist')
+    return found
+
+
+def configuration(additions: Additions, name: str) -> Configuration:
+    """The configuration that a text names. Raises `UndefinedObjectError` or `InvalidNameError`."""
+    return _CONFIGURATIONS.get(name.removeprefix(f"{BUILT_IN}.")) or _named(
+        configurations(additions), name, "configuration"
+    )
+
+
+def dictionary(additions: Additions, name: str) -> Dictionary:
+    """The dictionary that a text names. Raises `UndefinedObjectError` or `InvalidNameError`."""
+    return _named(dictionaries(additions), name, "dictionary")
+
+
+def default_configuration(context: ExecutionContext) -> Configuration:
+    """The configuration of the session's setting."""
+    name = "english" if context.settings is None else context.settings.get(_SETTING)
+    return _CONFIGURATIONS.get(name.removeprefix(f"{BUILT_IN}.")) or configuration(additions_of(context), name)
+
+
+def additions_of(context: ExecutionContext) -> Additions:
+    """The objects that a running statement sees."""
+    return context.unrecorded_catalog().additions
+
+
+def name_of(found: Configuration | Dictionary) -> str:
+    """The object as a value."""
+    return quoted(found.name) if found.schema == BUILT_IN else f"{quoted(found.schema)}.{quoted(found.name)}"
+
+
+def _object(type_: SqlType, name: str, additions: Additions) -> Configuration | Dictionary:
+    return configuration(additions, name) if type_ is REGCONFIG else dictionary(additions, name)
+
+
+def full_name(type_: SqlType, name: str, additions: Additions) -> str:
+    """The value of `regconfig` or `regdictionary` for a name or an oid. Raises as `configuration` does."""
+    return name_of(_object(type_, name, additions))
+
+
+@cache
+def cast_function(source: SqlType, target: SqlType) -> Function:
+    """A cast to one of these types, or from it to a number."""
+
+    def convert(context: ExecutionContext, value: Value) -> Value:
+        if target not in SEARCH_NAMES:
+            return _object(source, str(value), additions_of(context)).id
+        try:
+            return full_name(target, str(value), additions_of(context))
+        except UndefinedObjectError:
+            if source in TEXTS:
+                raise
+            return str(value)  # An oid without an object is shown as a number.
+
+    return Function(f"{CAST_SYMBOL}{target}", (source,), target, convert, takes_context=True)
+
+
+def needed_for(type_: SqlType, name: Value, additions: Additions) -> Additions:
+    """Copies of the objects that a name can mean: all, if the name is None because it is not constant."""
+    found = None if name is None else _object(type_, str(name), additions)
+    if found is not None and found.schema == BUILT_IN and found.id != UNACCENT_OID:
+        return NO_ADDITIONS
+    if type_ is REGCONFIG:
+        own = (each for each in additions.configurations if found in (None, each))
+        return Additions(configurations=tuple(Configuration(*_identity(each), each.mapping) for each in own))
+    others = (each for each in dictionaries(additions)[len(_DICTIONARIES) :] if found in (None, each))
+    return Additions(dictionaries=tuple(map(copy_of, others)))
+
+
+def copy_of(found: Dictionary) -> Dictionary:
+    """The dictionary without its owner and comment."""
+    return Dictionary(*_identity(found), found.template, found.options)
+
+
+def _identity(found: Configuration | Dictionary) -> tuple[int, str, str]:
+    return found.id, found.schema, found.name
+
+
+def with_objects(call: Call) -> Call:
+    """A call whose first argument names an object, with the definitions that it needs.
+
+    Calls are equal only if these definitions are. So a query does not use an index that was built with older ones.
+    """
+    first, function = call.arguments[0], call.function
+    if not isinstance(function.implementation, partial) or function.implementation.args != (NO_ADDITIONS,):
+        return call
+    needed = needed_for(first.type, first.value if isinstance(first, Constant) else None, current_additions())
+    return Call(_with_objects(function, function.implementation, needed), call.arguments) if needed else call
+
+
+@lru_cache(_KEPT_CALLS)
+def _with_objects(function: Function, implementation: partial[Value], needed: Additions) -> Function:
+    given = partial(implementation.func, needed)
+    return replace(function, implementation=given, rows=function.rows and given)

@@ -1,0 +1,167 @@
+"""Makes queries of what users type, and combines and rewrites queries."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import lru_cache, partial
+from typing import Final
+
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.relation.extensions import Configuration
+from mynode.sql.text_search.documents import lexemes_of
+from mynode.values.late import tsquery
+from mynode.values.late.tsquery import AND, NOT, OR, PHRASE, Operation, Part, Query, Word, words, written
+from mynode.values.late.tsvector import checked
+
+_NOTHING: Final = Part(None)
+_KEPT_QUERIES: Final = 256
+_LONGEST_KEPT: Final = 1_000
+_WEB_OPERAND: Final = re.compile(r'([-\s!&|()<]*+)(?:"([^"]*+)"?|(.[^\s!&|()<":]*+)|\Z)', re.DOTALL)
+_WEB_OR: Final = re.compile(r"[\s!&|()<]*+or(?![-\w]).(?=\s*+\S)", re.IGNORECASE | re.DOTALL)
+_WEB_END: Final = re.compile(r"[\s!&|()<]*+\Z")
+
+_kept: Final = lru_cache(_KEPT_QUERIES)(tsquery.parse)
+
+
+def parsed(text: str) -> Query | None:
+    """The tree of a value, which the caller must not change. A statement asks for it again for each row."""
+    return _kept(text) if len(text) <= _LONGEST_KEPT else tsquery.parse(text)
+
+
+def _lexemes(configuration: Configuration, operator: str, word: Word) -> Part:
+    """The lexemes of an operand, joined by the operator. A phrase skips the stop words between them."""
+    whole, distance = _NOTHING, 0
+    for lexeme in lexemes_of(configuration, word.lexeme):
+        distance += 1
+        if lexeme:
+            part = Part(replace(word, lexeme=checked(lexeme)))
+            whole, distance = part if whole.query is None else whole.joined(operator, part, distance), 0
+    return whole
+
+
+def to_query(configuration: Configuration, text: str) -> str:
+    """`to_tsquery`: a text with operators."""
+    return written(tsquery.parse(text, partial(_lexemes, configuration, PHRASE)))
+
+
+def plain_to_query(configuration: Configuration, text: str) -> str:
+    """`plainto_tsquery`: all words must occur."""
+    return written(_lexemes(configuration, AND, Word(text)).query)
+
+
+def phrase_to_query(configuration: Configuration, text: str) -> str:
+    """`phraseto_tsquery`: all words must occur in this order."""
+    return written(_lexemes(configuration, PHRASE, Word(text)).query)
+
+
+def web_to_query(configuration: Configuration, text: str) -> str:
+    """`websearch_to_tsquery`: words, "phrases", `or` and `-`. No text is a syntax error."""
+    either, both, offset = _NOTHING, _NOTHING, 0
+    while not _WEB_END.match(text, offset) and (found := _WEB_OPERAND.match(text, offset)):
+        pause_if_due()
+        part, minuses = _lexemes(configuration, PHRASE, Word(found[2] or found[3] or "")), found[1].count("-")
+        for _ in range(minuses if minuses <= 8 else 2 - minuses % 2):
+            part = part.negated()
+        both, offset = both.joined(AND, part), found.end()
+        if other := _WEB_OR.match(text, offset):
+            either, both, offset = either.joined(OR, both), _NOTHING, other.end() - 1
+    return written(either.joined(OR, both).query)
+
+
+def combined(operator: str, left: str, right: str, distance: int = 1) -> str:
+    """`left operator right`. An empty query is left out."""
+    tsquery.checked_distance(distance)
+    return written(Part(tsquery.parse(left)).joined(operator, Part(parsed(right)), distance).query)
+
+
+def negated(text: str) -> str:
+    """`!!query`."""
+    return written(Part(parsed(text)).negated().query)
+
+
+def count_nodes(query: Query | None) -> int:
+    """The number of operands and operators."""
+    if isinstance(query, Operation):
+        return max(1, len(query.parts) - 1) + sum(map(count_nodes, with_pauses(query.parts)))
+    return int(query is not None)
+
+
+def contains(outer: str, inner: str) -> bool:
+    """Whether the first query has every lexeme of the second."""
+    return {word.lexeme for word in words(parsed(inner))} <= {word.lexeme for word in words(parsed(outer))}
+
+
+def _rebuilt(node: Operation, change: Callable[[Query], Query | None]) -> Query | None:
+    """The operation with changed operands. Those that become None are left out."""
+    parts = [change(part) for part in with_pauses(node.parts)]
+    if node.operator == NOT:
+        return Part(parts[0]).negated().query
+    kept = [ordinal for ordinal, part in enumerate(parts) if part is not None]
+    distances = [node.distances[ordinal - 1] for ordinal in kept[1:] if node.distances]
+    left = list(filter(None, parts))
+    return Operation(node.operator, left, distances) if len(left) > 1 else next(iter(left), None)
+
+
+def indexable(text: str) -> str:
+    """`querytree`: the part of a query that an index can search for; `T` if there is none."""
+
+    def positive(node: Query) -> Query | None:
+        if isinstance(node, Word):
+            return node
+        parts = [] if node.operator == NOT else [positive(part) for part in with_pauses(node.parts)]
+        if not parts or (node.operator == OR and None in parts):
+            return None
+        found = iter(parts)
+        return _rebuilt(node, lambda _: next(found))
+
+    query = parsed(text)
+    return "" if query is None else written(positive(query)) or "T"
+
+
+def rewritten(text: str, target: str, substitute: str) -> str:
+    """`ts_rewrite`: the query with `substitute` in place of `target`. The order of AND and OR does not matter."""
+    query, old, new = parsed(text), parsed(target), parsed(substitute)
+    if query is None or old is None:
+        return text
+    wanted = _form(old)
+
+    def rewrite(node: Query) -> Query | None:
+        if _form(node) == wanted:
+            return new
+        if isinstance(node, Word):
+            return node
+        if isinstance(old, Operation) and node.operator == old.operator in (AND, OR):
+            rest = _without(list(_operands(node)), list(map(_form, _operands(old))))
+            if rest is not None:
+                parts = list(filter(None, (*map(rewrite, rest), new)))
+                return Operation(node.operator, parts) if len(parts) > 1 else next(iter(parts), None)
+        return _rebuilt(node, rewrite)
+
+    return written(rewrite(query))
+
+
+def _operands(node: Operation) -> Iterator[Query]:
+    for part in with_pauses(node.parts):
+        is_same = isinstance(part, Operation) and part.operator == node.operator
+        yield from _operands(part) if is_same and isinstance(part, Operation) else (part,)
+
+
+def _form(node: Query) -> str:
+    """A text that queries share if they differ only in weights, and in the order of AND and OR."""
+    if isinstance(node, Word):
+        return repr(node.lexeme)
+    forms = sorted(map(_form, _operands(node))) if node.operator in (AND, OR) else list(map(_form, node.parts))
+    return f"{node.operator}{node.distances}({','.join(forms)})"
+
+
+def _without(parts: Sequence[Query], forms: list[str]) -> list[Query] | None:
+    """The parts without one for each form; None if a form is missing."""
+    rest = []
+    for part in with_pauses(parts):
+        if (form := _form(part)) in forms:
+            forms.remove(form)
+        else:
+            rest.append(part)
+    return None if forms else rest

@@ -1,0 +1,62 @@
+"""The built-in trigger functions `tsvector_update_trigger` and `tsvector_update_trigger_column`.
+
+Their arguments are the vector's column, a configuration or the column that names it, and the columns with the texts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TypeAlias
+
+from mynode.base.sql_errors import (
+    DatatypeMismatchError,
+    InvalidObjectDefinitionError,
+    InvalidParameterValueError,
+    NullValueNotAllowedError,
+    UndefinedColumnError,
+)
+from mynode.relation.extensions import Additions
+from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
+from mynode.relation.schema import Table
+from mynode.sql.text_search.documents import to_vector
+from mynode.sql.text_search.objects import configuration
+from mynode.values.types import CITEXT, REGCONFIG, TEXTS, TSVECTOR, Row, SqlType
+
+Update: TypeAlias = Callable[[Row | None, Row], Row]
+"""Gets the old row, if there is one, and the new row. Returns the row to write."""
+
+
+def vector_updater(trigger: Trigger, table: Table, additions: Additions) -> Update:
+    """The function of such a trigger. Raises `SqlError` if the trigger or its arguments do not fit."""
+    function = BUILT_IN_TRIGGERS[trigger.function]
+    if trigger.timing != "BEFORE" or not trigger.for_each_row or not {"INSERT", "UPDATE"}.issuperset(trigger.events):
+        raise InvalidObjectDefinitionError(f"{function} must be fired BEFORE INSERT or UPDATE, FOR EACH ROW")
+    if len(trigger.arguments) < 3:
+        raise InvalidParameterValueError(f"{function} needs a tsvector column, a configuration, and text columns")
+    vector, name, *others = trigger.arguments
+    target = _ordinal(table, vector, (TSVECTOR,), "tsvector")
+    texts = [_ordinal(table, each, (*TEXTS, CITEXT), "a character") for each in others]
+    source = _ordinal(table, name, (REGCONFIG,), "regconfig") if function.endswith("_column") else None
+    if source is None and "." not in name:
+        raise InvalidParameterValueError(f'text search configuration name "{name}" must be schema-qualified')
+    watched = texts if source is None else [*texts, source]
+
+    def update(old: Row | None, new: Row) -> Row:
+        if old is not None and old[target] is not None and all(old[each] == new[each] for each in watched):
+            return new
+        named = name if source is None else new[source]
+        if named is None:
+            raise NullValueNotAllowedError(f'configuration column "{name}" must not be null')
+        given = [str(new[each]) for each in texts if new[each] is not None]
+        return *new[:target], to_vector(configuration(additions, str(named)), *given, gap=0), *new[target + 1 :]
+
+    return update
+
+
+def _ordinal(table: Table, name: str, types: Sequence[SqlType], wanted: str) -> int:
+    ordinal = table.ordinal_of(name)
+    if ordinal is None:
+        raise UndefinedColumnError(f'column "{name}" does not exist')
+    if table.columns[ordinal].type.base not in types:
+        raise DatatypeMismatchError(f'column "{name}" is not of {wanted} type')
+    return ordinal

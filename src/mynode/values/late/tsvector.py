@@ -1,0 +1,173 @@
+"""Values of TSVECTOR: the lexemes of a document in sorted order, each with its positions: `'cat':3 'fat':2A,7`.
+
+An occurrence is a position from 1 to `MAX_POSITION` and a weight, in one number as in the binary format: the weight
+(0 for D up to 3 for A) is in the two bits above the position. A stripped lexeme has no occurrences.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final, TypeAlias
+
+from mynode.base.limits import MIB
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import ProgramLimitExceededError, SqlSyntaxError
+from mynode.values.late.reader import Reader
+from mynode.values.text import shortened
+
+Lexemes: TypeAlias = Mapping[str, Sequence[int]]
+"""The occurrences of each lexeme."""
+
+WEIGHT_SHIFT: Final = 14
+MAX_POSITION: Final = (1 << WEIGHT_SHIFT) - 1
+"""Greater positions are reduced to this one. It is also the mask for the position of an occurrence."""
+WEIGHTS: Final = "DCBA"
+MAX_LEXEME_BYTES: Final = 2_046
+MAX_BYTES: Final = MIB - 1
+"""The limit for the lexemes and occurrences of a vector, and for the lexemes of a query."""
+_MOST_OCCURRENCES: Final = 256
+
+QUOTED: Final = r"'(?>(?:[^'\\]++|''|\\.)+)'"
+SPACES: Final = re.compile(r"\s*+")
+_LEXEME: Final = re.compile(rf"{QUOTED}|(?>(?:[^'\s\\]|\\.)(?:[^:\s\\]++|\\.)*)", re.DOTALL)
+_OCCURRENCE: Final = re.compile(r"([0-9]++)[dD]*+([a-cA-C*]?)[0-9]*+")
+_ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
+_ESCAPE_IN_QUOTES: Final = re.compile(r"[\\'](.)", re.DOTALL)
+_CANONICAL: Final = re.compile(r"'((?>(?:[^']++|'')+))'(?::([^ ]++))?")
+_SHORT: Final = 16_384
+
+
+def unescaped(token: str) -> str:
+    """The lexeme of a token, which may be quoted. Raises `ProgramLimitExceededError`."""
+    if len(token) > 2 * MAX_LEXEME_BYTES + 2:
+        return checked(token)
+    return checked(_ESCAPE_IN_QUOTES.sub(r"\1", token[1:-1]) if token[0] == "'" else _ESCAPE.sub(r"\1", token))
+
+
+def checked(lexeme: str) -> str:
+    """Returns the lexeme if it is not too long. Raises `ProgramLimitExceededError`."""
+    if len(lexeme) > MAX_LEXEME_BYTES // 4 and (size := len(lexeme.encode())) > MAX_LEXEME_BYTES:
+        raise ProgramLimitExceededError(f"word is too long ({size} bytes, max {MAX_LEXEME_BYTES} bytes)")
+    return lexeme
+
+
+def quoted(lexeme: str) -> str:
+    """The lexeme as the text forms write it."""
+    return "'" + lexeme.replace("'", "''").replace("\\", "\\\\") + "'"
+
+
+def after_spaces(text: str, offset: int) -> int:
+    """The offset of the next character that is not a space."""
+    found = SPACES.match(text, offset)
+    return offset if found is None else found.end()
+
+
+def parse(text: str) -> Lexemes:
+    """The lexemes of any valid text form. Raises `SqlSyntaxError` or `ProgramLimitExceededError`."""
+    lexemes: dict[str, list[int]] = {}
+    offset = 0
+    while (offset := after_spaces(text, offset)) < len(text):
+        pause_if_due()
+        found = _LEXEME.match(text, offset, offset + 4 * MAX_LEXEME_BYTES)
+        if found is None:
+            raise _invalid(text)
+        occurrences, offset = lexemes.setdefault(unescaped(found[0]), []), found.end()
+        if text.startswith(":", offset):
+            offset = _parse_occurrences(text, offset, occurrences)
+    return lexemes
+
+
+def _parse_occurrences(text: str, offset: int, occurrences: list[int]) -> int:
+    while found := _OCCURRENCE.match(text, offset + 1):
+        pause_if_due()
+        position = min(int(found[1].lstrip("0")[:6] or 0), MAX_POSITION)
+        if not position:
+            raise SqlSyntaxError(f'wrong position info in tsvector: "{shortened(text)}"')
+        occurrences.append(WEIGHTS.index(found[2].upper().replace("*", "A")) << WEIGHT_SHIFT | position)
+        offset = found.end()
+        if offset == len(text) or text[offset].isspace():
+            return offset
+        if text[offset] != ",":
+            break
+    raise _invalid(text)
+
+
+def _invalid(text: str) -> SqlSyntaxError:
+    return SqlSyntaxError(f'syntax error in tsvector: "{shortened(text)}"')
+
+
+def written(lexemes: Lexemes) -> str:
+    """The canonical text. Of equal positions, the greatest weight stays. Raises `ProgramLimitExceededError`."""
+    size = 0
+    for lexeme, occurrences in with_pauses(lexemes.items()):
+        size += len(lexeme.encode()) + 2 * min(len(occurrences), _MOST_OCCURRENCES) + 2 * bool(occurrences)
+        if size > MAX_BYTES:
+            raise ProgramLimitExceededError(f"string is too long for tsvector (max {MAX_BYTES} bytes)")
+    return " ".join([quoted(lexeme) + _written(lexemes[lexeme]) for lexeme in with_pauses(sorted(lexemes))])
+
+
+def _written(occurrences: Sequence[int]) -> str:
+    weights: dict[int, int] = {}
+    for each in with_pauses(occurrences) if len(occurrences) > _MOST_OCCURRENCES else occurrences:
+        position = each & MAX_POSITION
+        weights[position] = max(each >> WEIGHT_SHIFT, weights.get(position, 0))
+    kept = sorted(weights)[:_MOST_OCCURRENCES]
+    return ":" + ",".join([f"{each}{WEIGHTS[weights[each]]}".removesuffix("D") for each in kept]) if kept else ""
+
+
+class Vector(Mapping[str, Sequence[int]]):
+    """The lexemes of a canonical text, in order. Occurrences are parsed on demand, because a query needs few."""
+
+    __slots__ = ("_occurrences",)
+
+    def __init__(self, text: str) -> None:
+        pairs: Iterable[tuple[str, str]]
+        if len(text) < _SHORT:
+            pairs = _CANONICAL.findall(text)
+        else:
+            pairs = ((found[1], found[2] or "") for found in with_pauses(_CANONICAL.finditer(text)))
+        if "''" in text or "\\" in text:
+            pairs = ((_ESCAPE_IN_QUOTES.sub(r"\1", lexeme), occurrences) for lexeme, occurrences in pairs)
+        self._occurrences = dict(pairs)
+
+    def __getitem__(self, lexeme: str) -> Sequence[int]:
+        return [
+            int(each) if each[-1] <= "9" else WEIGHTS.index(each[-1]) << WEIGHT_SHIFT | int(each[:-1])
+            for each in self._occurrences[lexeme].split(",")
+            if each
+        ]
+
+    def __contains__(self, lexeme: object) -> bool:
+        return lexeme in self._occurrences
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(with_pauses(self._occurrences))
+
+    def __len__(self) -> int:
+        return len(self._occurrences)
+
+
+def send(text: str) -> bytes:
+    """The number of lexemes, 4 bytes; each lexeme, a zero byte, and its count and occurrences, 2 bytes each."""
+    vector = Vector(text)
+    return len(vector).to_bytes(4) + b"".join(
+        [
+            b"".join([lexeme.encode(), b"\0", *(each.to_bytes(2) for each in (len(occurrences), *occurrences))])
+            for lexeme, occurrences in vector.items()
+        ]
+    )
+
+
+def receive(data: bytes) -> str:
+    """The inverse of `send`. Raises `InvalidBinaryRepresentationError` or `ProgramLimitExceededError`."""
+    reader = Reader(data, "tsvector")
+    lexemes: dict[str, list[int]] = {}
+    for _ in range(reader.number(4)):
+        occurrences = lexemes.setdefault(checked(reader.word()), [])
+        for _ in range(reader.number(2)):
+            occurrences.append(reader.number(2))
+            if not occurrences[-1] & MAX_POSITION:
+                raise reader.invalid()
+    reader.end()
+    return written(lexemes)
