@@ -14,17 +14,25 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, row_prefix
 from mynode.relation.schema import Table
-from mynode.relation.statistics.records import Distribution, Summary, column_key, encode, statistics_of, summary_key
+from mynode.relation.statistics.records import (
+    LONGEST_BYTES,
+    Distribution,
+    Summary,
+    column_key,
+    encode,
+    statistics_of,
+    summary_key,
+)
 from mynode.relation.statistics.sampling import Sample
 from mynode.values.compare import has_labels
 from mynode.values.key_codec import encode_value
 from mynode.values.sizes import value_bytes
-from mynode.values.types import SHORT_TYPES, SqlType, Value, has_rows, is_comparable
+from mynode.values.types import JSONB, SHORT_TYPES, SqlType, Value, has_rows, is_comparable
 
 _MOST_COMMON: Final = 100
 _BUCKETS: Final = 100
-_LONGEST_BYTES: Final = 256
-"""Longer values are not stored, and each counts as distinct."""
+_MOST_SORTED: Final = 4_000
+"""A histogram is made from about this many values, which can be sorted without a pause."""
 
 
 def analyze(
@@ -69,7 +77,7 @@ class _Counts:
 
     Attributes:
         rows, blocks: for each key, the number of rows and of blocks that have it.
-        uncounted: the number of values that are too long, or cannot be compared.
+        uncounted: the number of values that are too long, cannot be compared, or are documents, whose keys are slow.
     """
 
     __slots__ = ("blocks", "nulls", "rows", "sampled", "size_bytes", "uncounted", "values")
@@ -78,7 +86,7 @@ class _Counts:
         self.rows, self.blocks = Counter[bytes](), Counter[bytes]()
         self.values: dict[bytes, Value] = {}
         self.sampled = self.nulls = self.uncounted = self.size_bytes = 0
-        is_short, has_keys = type_.base in SHORT_TYPES, _has_keys(type_)
+        is_short, has_keys = type_.base in SHORT_TYPES, _has_keys(type_) and type_.base is not JSONB
         for block in blocks:
             pause_if_due()
             present = [value for value in block if value is not None]
@@ -87,9 +95,9 @@ class _Counts:
             short = present
             if not is_short or not has_keys:
                 sizes = list(map(value_bytes, present))
-                short = [value for value, size in zip(present, sizes, strict=True) if size <= _LONGEST_BYTES]
+                short = [value for value, size in zip(present, sizes, strict=True) if size <= LONGEST_BYTES]
                 short = short if has_keys else []
-                self.size_bytes += sum(size for size in sizes if size > _LONGEST_BYTES or not has_keys)
+                self.size_bytes += sum(size for size in sizes if size > LONGEST_BYTES or not has_keys)
                 self.uncounted += len(present) - len(short)
             keys = list(map(encode_value, short))
             self.size_bytes += sum(map(len, keys)) - len(keys)
@@ -148,9 +156,11 @@ def _common(counts: _Counts, *, is_whole: bool) -> list[bytes]:
 
 def _bounds(rows: Counter[bytes], common: Collection[bytes]) -> list[bytes]:
     """The keys that divide the rows without a common value into equal parts, with the least and the greatest."""
-    keys = sorted(rows.keys() - common)
-    if len(keys) < 2:
+    different = rows.keys() - common
+    if len(different) < 2:
         return []
-    ordered = [key for key in with_pauses(keys) for _ in range(rows[key])]
-    buckets = min(_BUCKETS, len(keys) - 1)
+    keys = [key for key in with_pauses(rows.elements()) if key in different]
+    ordered = sorted(keys[:: 1 + len(keys) // _MOST_SORTED])
+    ordered[0], ordered[-1] = min(different), max(different)
+    buckets = min(_BUCKETS, len(different) - 1)
     return [ordered[number * (len(ordered) - 1) // buckets] for number in range(buckets + 1)]

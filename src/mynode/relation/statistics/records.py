@@ -33,6 +33,8 @@ from mynode.values.types import Value
 
 Source: TypeAlias = ReadView | Transaction
 
+LONGEST_BYTES: Final = 256
+"""Longer values are not stored, and each counts as distinct."""
 FEWEST_RECORDS: Final = 100.0
 """Tables up to this size are not told apart by the shape of the tree."""
 _OUTGROWN: Final = 8

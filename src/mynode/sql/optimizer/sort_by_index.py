@@ -94,7 +94,7 @@ def _ordered_by(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey])
     wanted = [key for key in keys if key.value not in values[:fixed]]
     finds_nulls = isinstance(scan.access, plan.KeyPoints) and bool(scan.access.null_ordinals)
     is_total = path.is_unique and not finds_nulls and not any(is_nullable(value) for value, _ in order)
-    primary = primary_path(scan.table) if scan.table.partitioning is None else None  # Partitions merge by the path.
+    primary = primary_path(scan.table)
     if not is_total and primary is not None:
         last = zip(keys_of(scan, primary), primary.columns, strict=True)
         order += [(value, column) for value, column in last if value not in values]

@@ -8,15 +8,20 @@ and is never checked.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
 from mynode.relation.schema import Table
-from mynode.relation.statistics.records import ColumnStatistics, TableStatistics
+from mynode.relation.statistics.records import LONGEST_BYTES, ColumnStatistics, TableStatistics
 from mynode.sql.plan.expressions import Expression
 from mynode.values.key_codec import encode_value
+from mynode.values.sizes import value_bytes
 from mynode.values.types import Value
+
+_BEYOND_LONG_VALUE: Final = 0.1
+"""The share assumed for a range whose bound would take too long to encode."""
 
 
 class ValueTest(Frozen):
@@ -33,7 +38,10 @@ class ValueTest(Frozen):
 
     def share(self, values: Sequence[Value]) -> float:
         """The share of rows that pass, if the expressions have these values."""
-        if self.operators[0] == "=":
+        is_equality = self.operators[0] == "="
+        if any(value_bytes(value) > LONGEST_BYTES for value in with_pauses(values)):
+            return min(1.0, len(values) * self.column.average_share) if is_equality else _BEYOND_LONG_VALUE
+        if is_equality:
             return min(1.0, sum(map(self.column.share_of, with_pauses(values))))
         if any(value is None for value in values):
             return 0.0

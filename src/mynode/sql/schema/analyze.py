@@ -9,6 +9,8 @@ from mynode.relation.names import TEMPORARY, is_temporary, real_schema
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.catalog.tables import system_table
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 
@@ -20,7 +22,7 @@ def plan_analyze(statement: ast.Maintain, tables: TableNames) -> plan.Analyze:
     """
     found: list[tuple[Table, tuple[int, ...]]] = []
     for name, columns in zip(statement.tables, statement.analyzed or (), strict=True):
-        if tables.view(name) is not None or tables.sequence(name) is not None:
+        if system_table(name, tables, ColumnIds()) or tables.view(name) or tables.sequence(name):
             message = f'skipping "{name.name}" --- cannot analyze non-tables or special system tables'
             tables.notices.append(Notice(message, "01000", "WARNING"))
         else:

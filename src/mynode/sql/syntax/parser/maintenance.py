@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
@@ -12,6 +12,11 @@ from mynode.sql.syntax.parser.refused import AboutExtensions, AboutRoutines
 from mynode.sql.syntax.tokens import END, STRING
 
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
+_OF_ANALYZE: Final = frozenset(("verbose", "skip_locked", "buffer_usage_limit", "automatic"))
+_OF_VACUUM: Final = _OF_ANALYZE | {
+    *("full", "freeze", "analyze", "analyse", "disable_page_skipping", "index_cleanup", "truncate", "parallel"),
+    *("process_main", "process_toast", "skip_database_stats", "only_database_stats"),
+}
 
 
 def parse_comment(cursor: Cursor) -> ast.CommentOn:
@@ -58,7 +63,7 @@ def parse_maintenance(cursor: Cursor) -> ast.Maintain:
     """`VACUUM | ANALYZE [(options) | words] [table [(columns)], ...]`."""
     token = cursor.advance()
     command = "VACUUM" if token.value == "vacuum" else "ANALYZE"
-    options = _parse_options(cursor)
+    options = _parse_options(cursor, command)
     tables: list[ast.TableName] = []
     columns: list[tuple[ast.Identifier, ...]] = []
     while cursor.at_name():
@@ -74,12 +79,14 @@ def parse_maintenance(cursor: Cursor) -> ast.Maintain:
     return ast.Maintain(command, tuple(tables), token.position, analyzed, "automatic" in options, is_full)
 
 
-def _parse_options(cursor: Cursor) -> set[str]:
+def _parse_options(cursor: Cursor, command: str) -> set[str]:
     """`(option [value], ...)`, or some words without parentheses. Returns the options that are on."""
     options = set()
     if cursor.accept("("):
         while True:
-            name = cursor.advance().value
+            token = cursor.advance()
+            if (name := token.value) not in (_OF_VACUUM if command == "VACUUM" else _OF_ANALYZE):
+                raise SqlSyntaxError(f'unrecognized {command} option "{name}"', position=token.position)
             if cursor.symbol in (",", ")", END) or cursor.advance().value.lower() not in ("false", "off", "0"):
                 options.add(name)
             if not cursor.accept(","):
