@@ -8,18 +8,19 @@ every possible way into two parts, whose cheapest ways are already known. Here e
 on `order_id` and `customer_id`; one customer passes the filter. Costs are in µs (see `costs`):
 
     set                          cheapest way                        cost    rows
-    items                        read the table                     3,006  10,000
-    orders                       read the table                     3,006  10,000
-    customers                    look up id 1                           6       1
-    items, orders                hash join                         19,012  10,000
-    items, customers             every row with every row           7,012  10,000
-    orders, customers            customers, look up its orders         14       1
-    items, orders, customers     (items, orders) + customers       24,019       1
-                                 (items, customers) + orders       21,018       1
-                                 (customers, orders) + items           22       1   <- chosen
+    items                        read the table                     2,020  10,000
+    orders                       read the table                     2,020  10,000
+    customers                    look up id 1                          20       1
+    items, orders                hash join                          8,040  10,000
+    items, customers             every row with every row           4,040  10,000
+    orders, customers            customers, look up its orders         45       1
+    items, orders, customers     (items, orders) + customers        9,060       1
+                                 (items, customers) + orders        9,060       1
+                                 (customers, orders) + items           70       1   <- chosen
 
 This is algorithm DPsub of Moerkotte and Neumann, "Analysis of Two Existing and One New Dynamic Programming Algorithm
 for the Generation of Optimal Bushy Join Trees without Cross Products", VLDB 2006, section 2.2, but with cross products.
+Without them, it is still quick for a few more inputs, and is used if the query is costly.
 
 **Many inputs.** Begin with the smallest input. Then add, one after another, the input that leaves the fewest rows, and
 prefer inputs that a condition connects with those already joined. This plans 64 tables in a few ms.
