@@ -163,6 +163,24 @@ class InvalidTimeZoneOffsetError(SqlError):
     sqlstate = "22009"
 
 
+class StringLengthMismatchError(SqlError):
+    """A bit string does not have the length that its type or its operation needs."""
+
+    sqlstate = "22026"
+
+
+class NotInPrerequisiteStateError(SqlError):
+    """The statement needs an object to be in another state."""
+
+    sqlstate = "55000"
+
+
+class EscapeCharacterError(SqlError):
+    """A pattern uses its escape character wrongly."""
+
+    sqlstate = "2200C"
+
+
 class StringTooLongError(SqlError):
     """The text is too long for its VARCHAR(n) or CHAR(n) column."""
 

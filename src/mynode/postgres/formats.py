@@ -6,7 +6,7 @@ import re
 import uuid
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NoReturn, TypeAlias
 
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
@@ -20,15 +20,19 @@ from mynode.postgres import binary, replies
 from mynode.postgres.replies import WireColumn
 from mynode.relation.catalog import FIRST_OID
 from mynode.session.api import ColumnInfo, TypeNames
+from mynode.values.bit_strings import bits_of
 from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
 from mynode.values.text import format_text, formatter, late_types, parse_text, text_parser
 from mynode.values.types import (
+    BIT,
     BOOLEAN,
+    BPCHAR,
     BYTEA,
     CHAR_BYTE,
+    CIDR,
     DATE,
     FLOAT,
     INET,
@@ -38,6 +42,7 @@ from mynode.values.types import (
     JSONB,
     JSONPATH,
     LATE_TYPES,
+    MACADDR,
     NUMERIC,
     OID,
     REAL,
@@ -46,12 +51,14 @@ from mynode.values.types import (
     TEXT,
     TEXT_ARRAY,
     TEXTS,
+    TID,
     TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
     UNKNOWN,
     UUID,
+    VARBIT,
     VARCHAR,
     VOID,
     Category,
@@ -93,8 +100,8 @@ _FAMILIES: Final = {4: 2, 16: 3}
 """PostgreSQL's numbers for IPv4 and IPv6, by the size of an address."""
 
 
-def _encode_inet(value: Inet) -> bytes:
-    return bytes((_FAMILIES[value.size], value.bits, 0, value.size)) + value.address
+def _encode_inet(value: Inet, *, is_cidr: bool = False) -> bytes:
+    return bytes((_FAMILIES[value.size], value.bits, is_cidr, value.size)) + value.address
 
 
 def _decode_inet(data: bytes) -> Inet:
@@ -102,6 +109,35 @@ def _decode_inet(data: bytes) -> Inet:
     if size not in _FAMILIES or (data[0], data[3]) != (_FAMILIES[size], size) or data[1] > 8 * size:
         raise InvalidBinaryRepresentationError('invalid external "inet" value')
     return Inet.of(data[4:], data[1])
+
+
+def _decode_cidr(data: bytes) -> Inet:
+    found = _decode_inet(data)
+    if found.address != found.network:
+        raise InvalidBinaryRepresentationError('invalid external "cidr" value')
+    return found
+
+
+def _decode_macaddr(data: bytes) -> str:
+    if len(data) != MACADDR.length:
+        raise InvalidBinaryRepresentationError('invalid external "macaddr" value')
+    return data.hex(":")
+
+
+def _encode_bits(bits: str) -> bytes:
+    """The number of bits, then the bits, filled up to whole bytes."""
+    return len(bits).to_bytes(4) + (int(bits or "0", 2) << -len(bits) % 8).to_bytes((len(bits) + 7) // 8)
+
+
+def _decode_bits(data: bytes) -> str:
+    length = int.from_bytes(data[:4])
+    if len(data) != 4 + (length + 7) // 8:
+        raise InvalidBinaryRepresentationError("invalid length in external bit string")
+    return bits_of(int.from_bytes(data[4:]) >> -length % 8, length)
+
+
+def _refuse_tid(_: object) -> NoReturn:
+    raise FeatureNotSupportedError("a ctid has no binary format", hint="Cast it to text.")
 
 
 _VERSION: Final = b"\x01"
@@ -132,6 +168,10 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
     INTERVAL: _Binary(binary.encode_interval, binary.decode_interval),
     UUID: _Binary(lambda value: value.bytes, _decode_uuid),
     INET: _Binary(_encode_inet, _decode_inet),
+    CIDR: _Binary(partial(_encode_inet, is_cidr=True), _decode_cidr),
+    MACADDR: _Binary(lambda value: bytes.fromhex(value.replace(":", "")), _decode_macaddr),
+    **dict.fromkeys((BIT, VARBIT), _Binary(_encode_bits, _decode_bits)),
+    TID: _Binary(_refuse_tid, _refuse_tid),
     JSON: _Binary(lambda value: value.text.encode(), _decode_text),
     JSONB: _Binary(lambda value: _VERSION + value.text.encode(), _decode_versioned),
     JSONPATH: _Binary(lambda value: _VERSION + value.encode(), _decode_versioned),
@@ -228,7 +268,7 @@ def _shape(columns: tuple[ColumnInfo, ...], formats: tuple[int, ...]) -> tuple[b
     for column, each in zip(columns, spread(formats, len(columns), "result"), strict=True):
         type_ = column.sql_type
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, is_binary=bool(each)))
-        is_text = not each or type_ is TEXT
+        is_text = not each or type_ is TEXT or type_.base is BPCHAR
         encoders.append(_text_encoder(type_) if is_text else _binary(type_.base).encode)
     return replies.columns(described), encoders
 

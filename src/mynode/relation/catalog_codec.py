@@ -78,6 +78,7 @@ from mynode.relation.schema import (
 from mynode.values.casts import MOST
 from mynode.values.types import (
     BIGINT,
+    BIT,
     BPCHAR,
     FLOAT,
     INTEGER,
@@ -86,6 +87,7 @@ from mynode.values.types import (
     SMALLINT,
     TIMESTAMP,
     TIMESTAMPTZ,
+    VARBIT,
     VARCHAR,
     Category,
     SqlType,
@@ -387,6 +389,7 @@ _TYPE_NAMES: Final = {
     REAL: "FLOAT4",
     FLOAT: "FLOAT",
     BPCHAR: "CHAR",
+    VARBIT: "VARBIT",
     VARCHAR: "VARCHAR",
     TIMESTAMP: "TIMESTAMP",
     TIMESTAMPTZ: "TIMESTAMP WITH TIME ZONE",
@@ -413,7 +416,7 @@ def _encode_type(type_: SqlType) -> str | _Fields:
         return type_.name.upper()
     name = _TYPE_NAMES.get(type_.base, type_.base.name.upper())
     if not type_.modifiers:
-        return "BPCHAR" if type_ is BPCHAR else name
+        return "BPCHAR" if type_ is BPCHAR else '"BIT"' if type_ is BIT else name
     first, space, rest = name.partition(" ")
     return f"{first}({','.join(map(str, type_.modifiers))}){space}{rest}"
 
@@ -443,9 +446,9 @@ def _encode_foreign_key(foreign_key: ForeignKey) -> _Fields:
     for field, action in (("on_delete", foreign_key.on_delete), ("on_update", foreign_key.on_update)):
         if action is not ReferentialAction.NO_ACTION:
             fields[field] = action.value
-    for field in ("match_full", "deferrable", "deferred", "not_valid"):
-        if getattr(foreign_key, field):
-            fields[field] = True
+    for field in ("match_full", "deferrable", "deferred", "not_valid", "set_on_delete"):
+        if value := getattr(foreign_key, field):
+            fields[field] = value
     return _commented(fields, foreign_key)
 
 
@@ -465,6 +468,7 @@ def _decode_foreign_key(fields: _Fields) -> ForeignKey:
         fields.get("deferrable", False),
         fields.get("deferred", False),
         fields.get("not_valid", False),
+        fields.get("set_on_delete", ()),
     )
 
 

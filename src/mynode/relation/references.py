@@ -11,7 +11,9 @@ both tables, and conflicts with transactions that write rows without knowing of 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextvars import ContextVar
 from functools import partial
+from typing import Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
@@ -25,6 +27,9 @@ from mynode.relation.paths import AccessPath, access_paths
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ForeignKey, Table
 from mynode.values.types import Row, Value
+
+IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
+"""`session_replication_role = replica`: foreign keys and ordinary triggers are off, as for loading data."""
 
 
 def unique_ordinals(table: Table) -> Iterator[tuple[int, ...]]:

@@ -232,6 +232,7 @@ class ForeignKey(Frozen):
         deferrable: SET CONSTRAINTS may postpone the check until the transaction ends.
         deferred: the check is deferred by default.
         not_valid: the rows that existed when it was added were not checked.
+        set_on_delete: which of `columns` ON DELETE SET NULL or SET DEFAULT changes, counted from 0; empty for all.
     """
 
     name: str
@@ -245,6 +246,7 @@ class ForeignKey(Frozen):
     deferrable: bool = False
     deferred: bool = False
     not_valid: bool = False
+    set_on_delete: tuple[int, ...] = ()
 
 
 class OnCommit(Enum):

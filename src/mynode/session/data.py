@@ -40,6 +40,7 @@ from mynode.base.sql_errors import (
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
+from mynode.relation.references import IS_REPLICA
 from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
@@ -65,7 +66,7 @@ from mynode.session.statistics import Statistics
 from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
-from mynode.sql.binding.privileges import current_role
+from mynode.sql.binding.privileges import check_may_be_replica, current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.allowance import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.execution.context import Memory, in_batches
@@ -209,6 +210,7 @@ class SessionData:
         use_interval_style(self.interval_style)
         use_styles(self.state.settings.styles)
         use_search_path(self.search_path)
+        IS_REPLICA.set(self.state.settings.is_replica)
         usual, limits = self._others.allowance, self.state.settings.work_limits
         use_allowance(usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits))
 
@@ -459,6 +461,8 @@ class SessionData:
         if name == AUTHORIZATION:
             settings = settings.set(ROLE, NO_ROLE if ROLE in settings.defaults and text else None, local=local)
         settings = settings.set(name, text, local=local, position=position)
+        if catalog is not None and settings.is_replica and not self.state.settings.is_replica:
+            check_may_be_replica(catalog)
         if catalog is not None and name in (ROLE, AUTHORIZATION):
             current_role(catalog, settings.identity(self._login))
         self.use(settings)

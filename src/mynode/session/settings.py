@@ -72,6 +72,7 @@ AUTHORIZATION: Final = "session_authorization"
 """The setting of SET SESSION AUTHORIZATION."""
 SEARCH_PATH: Final = "search_path"
 """The setting that `relation.names` describes."""
+REPLICATION_ROLE: Final = "session_replication_role"
 NO_ROLE: Final = "none"
 REPORTED: Final = ("timezone", "application_name", "intervalstyle", "datestyle", "default_transaction_read_only")
 """The settings that PostgreSQL reports to its clients after each change."""
@@ -264,6 +265,11 @@ class Settings:
         )
 
     @cached_property
+    def is_replica(self) -> bool:
+        """See `relation.references.IS_REPLICA`."""
+        return self.changed.get(REPLICATION_ROLE) == "replica"
+
+    @cached_property
     def is_tracing(self) -> bool:
         """Whether the session traces its statements."""
         return self.changed.get(TRACING) == "on"
@@ -417,7 +423,6 @@ _FIXED: Final[Mapping[str, tuple[Reader, str, *tuple[str, ...]]]] = {
     "lc_time": (any_text, *_PLAIN_LOCALE),
     "password_encryption": (any_text, "scram-sha-256"),
     "quote_all_identifiers": (read_boolean, "off"),
-    "session_replication_role": (any_text, "origin", "local"),
     "standard_conforming_strings": (read_boolean, "on"),
     "transaction_timeout": (DURATION, "0"),
     "transform_null_equals": (read_boolean, "off"),
@@ -442,6 +447,20 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "from_collapse_limit": ("8", Integer("", 1)),
     "geqo": ("on", read_boolean),
     "jit": ("off", read_boolean),
+    **{f"jit_{name}_cost": ("100000", read_real) for name in ("above", "inline_above", "optimize_above")},
+    "force_parallel_mode": ("off", OneOf(("off", "on", "regress"))),
+    "geqo_threshold": ("12", Integer("", 2)),
+    "hash_mem_multiplier": ("2", read_real),
+    "max_stack_depth": ("2MB", Integer("kB", 100)),
+    "min_parallel_index_scan_size": ("512kB", Integer("8kB", 0)),
+    "min_parallel_table_scan_size": ("8MB", Integer("8kB", 0)),
+    "parallel_leader_participation": ("on", read_boolean),
+    "parallel_setup_cost": ("1000", read_real),
+    "parallel_tuple_cost": ("0.1", read_real),
+    # PostgreSQL's log and its sockets.
+    "log_min_duration_statement": ("-1", Integer("ms", -1)),
+    "log_statement": ("none", OneOf(("none", "ddl", "mod", "all"))),
+    **{f"tcp_keepalives_{name}": ("0", Integer("s" * (name != "count"), 0)) for name in ("idle", "interval", "count")},
     "join_collapse_limit": ("8", Integer("", 1)),
     "maintenance_work_mem": ("64MB", Integer("kB", 1_024)),
     "max_parallel_maintenance_workers": ("0", Integer("", 0, 1_024)),
@@ -504,6 +523,9 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         for kind, value, symbol in (("", "0.3", "%"), ("word_", "0.6", "<%"), ("strict_word_", "0.5", "<<%"))
     },
     ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", any_text),
+    REPLICATION_ROLE: Setting(
+        "origin", "With replica, foreign keys and ordinary triggers are off.", OneOf(("origin", "replica", "local"))
+    ),
     SEARCH_PATH: Setting(
         DEFAULT_PATH,
         "Schemas in which names without a schema are looked up, in this order.",

@@ -148,12 +148,12 @@ class ShortStatements:
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         data = self._data
-        context = data.context()
+        context, settings = data.context(), data.state.settings
         try:
             parameters = pack(request.parameters)
         except (OverflowError, TypeError, ValueError):
             return None
-        if len(parameters) + len(context) > SHORT_PARAMETER_BYTES or data.state.settings.is_read_only:
+        if len(parameters) + len(context) > SHORT_PARAMETER_BYTES or settings.is_read_only or settings.is_replica:
             return None
         # A client's very first statement knows no version yet, and the newest view contains no attempt at it.
         floor = request.floor or (yield from open_view(_NEWEST)).version

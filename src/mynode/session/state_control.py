@@ -25,6 +25,7 @@ from mynode.session.settings import (
     ISOLATION,
     ISOLATION_LEVELS,
     READ_ONLY,
+    REPLICATION_ROLE,
     ROLE,
     TRACE,
     read_value,
@@ -39,7 +40,7 @@ from mynode.session.system_settings import system_settings
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import collect
 from mynode.session.transaction_block import command_of
-from mynode.sql.binding.privileges import require_operator
+from mynode.sql.binding.privileges import current_role, require_operator
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
@@ -116,6 +117,9 @@ class StateControl:
     def _shown(self, show: ast.Show) -> Steps[tuple[tuple[ColumnInfo, ...], list[Row]]]:
         if show.name == TRACE:
             return TRACE_COLUMNS, (yield from collect(self._data.trace))
+        if show.name == "is_superuser":
+            role = current_role(self._engine.catalog((yield from self._runner.source())))
+            return shown_columns(show), [("on" if role.is_superuser else "off",)]
         if show.name is not None and not shows_system(show):
             return shown_columns(show), [(self._data.get(show.name, show.position),)]
         system = system_settings((yield from self._runner.source()))
@@ -152,7 +156,11 @@ class StateControl:
         if name == DATABASE:
             yield from self._enter_database(text)
         else:
-            catalog = (yield from self._catalog()) if name in (ROLE, AUTHORIZATION) and values is not None else None
+            catalog = (
+                (yield from self._catalog())
+                if name in (ROLE, AUTHORIZATION, REPLICATION_ROLE) and values is not None
+                else None
+            )
             data.set(name, text, local=control.local, catalog=catalog, position=control.position)
         if request.at_start:
             data.use(replace(data.state.settings, initial=data.state.settings.session))

@@ -74,7 +74,7 @@ from mynode.sql.execution.build import Builder
 from mynode.sql.execution.context import Execute, Execution
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
-from mynode.sql.execution.dependents import with_dependents
+from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
 from mynode.sql.execution.variants import by_values
 from mynode.sql.functions.sequences import calls_sequence
@@ -82,7 +82,6 @@ from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
-from mynode.sql.plan.declared_types import declared_types as types_of_columns
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge, ValueTest
 from mynode.sql.plan.result import ColumnInfo, Notice
@@ -474,6 +473,7 @@ def _plan(
     counts_rows: bool = True,
 ) -> _Planned:
     tables = TableNames(catalog)
+    tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     token = CALLED.set(calls)
     try:
@@ -500,6 +500,8 @@ def _plan(
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
+        if isinstance(node, plan.SchemaPlan):
+            execute = refusing_new_forms(execute)
         if builder.uses_routines:
             execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
     except RecursionError:
@@ -582,11 +584,6 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
 
 def _result_columns(node: plan.Plan) -> tuple[ColumnInfo, ...]:
     match node:
-        case plan.Select():
-            types = types_of_columns(node.input)
-            return tuple(map(ColumnInfo.of, (column.name for column in node.input.columns), types))
-        case plan.WithChanges(statement=statement):
-            return _result_columns(statement)
         case plan.Explain(options=options):
             return (ColumnInfo("QUERY PLAN", (JSON if options.format is ExplainFormat.JSON else TEXT).name),)
         case plan.ShowTables():
@@ -608,7 +605,7 @@ def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
 
 
 def _column_infos(columns: Iterable[PlanColumn]) -> tuple[ColumnInfo, ...]:
-    return tuple(ColumnInfo.of(column.name, column.type) for column in with_pauses(columns))
+    return tuple(ColumnInfo.of(column.name, column.declared_type) for column in with_pauses(columns))
 
 
 # --- run --------------------------------------------------------------------------------------------------------------

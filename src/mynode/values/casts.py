@@ -22,6 +22,8 @@
 | TIMESTAMP, TIMETZ, INTERVAL → TIME; TIMESTAMPTZ → TIME, TIMETZ | on assignment | the time of day          |
 | BOOLEAN ↔ integers                               | explicitly      | false is 0, true is 1; every other number true |
 | texts → any                                      | explicitly      | the text form is read                  |
+| CIDR → INET; INET → CIDR                         | implicitly; on assignment | the same; the network        |
+| BIT → INTEGER, BIGINT                            | explicitly      | two's complement                       |
 | JSON ↔ JSONB                                     | on assignment   | the canonical text; the same           |
 | JSONB → BOOLEAN, numbers                         | explicitly      | a document that is such a value        |
 | enumerated types → texts; texts → enumerated types | on assignment; explicitly | the label |
@@ -42,8 +44,9 @@ from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, NumericOutOfRangeError
 from mynode.values.arrays import change_elements
+from mynode.values.bit_strings import number_of
 from mynode.values.citext import Citext
 from mynode.values.datetimes import (
     MICROSECOND,
@@ -68,9 +71,11 @@ from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import (
     ARRAYS,
     BIGINT,
+    BIT,
     BOOLEAN,
     BPCHAR,
     CHAR_BYTE,
+    CIDR,
     CITEXT,
     DATE,
     FLOAT,
@@ -100,6 +105,7 @@ from mynode.values.types import (
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
+    VARBIT,
     VARCHAR,
     VECTORS,
     VOID,
@@ -180,7 +186,7 @@ def float_to_integer(value: float, target: SqlType) -> int:
 def numeric_to_integer(value: Decimal, target: SqlType) -> int:
     """The nearest integer, with ties rounded away from zero: 2.5 becomes 3. Raises `NumericOutOfRangeError`."""
     if not value.is_finite():
-        raise NumericOutOfRangeError(f"cannot convert {'NaN' if value != value else 'infinity'} to {target}")
+        raise FeatureNotSupportedError(f"cannot convert {'NaN' if value != value else 'infinity'} to {target}")
     if value.adjusted() > _MOST_INTEGER_DIGITS:
         raise NumericOutOfRangeError(f"{target} out of range")
     return integer_check(target)(round_to_integer(value))
@@ -294,6 +300,11 @@ _CASTS: Final = (
     *_with_integers(),
     *_of_object_ids(),
     *_of_documents(),
+    Cast(CIDR, INET, CastLevel.IMPLICIT, _same),
+    Cast(INET, CIDR, CastLevel.ASSIGNMENT, Inet.as_network),
+    Cast(BIT, VARBIT, CastLevel.IMPLICIT, _same),
+    Cast(VARBIT, BIT, CastLevel.IMPLICIT, _same),
+    *(Cast(BIT, each, CastLevel.EXPLICIT, partial(number_of, width=8 * each.length)) for each in (INTEGER, BIGINT)),
     Cast(OID, BIGINT, CastLevel.ASSIGNMENT, _same),
     Cast(OID, INTEGER, CastLevel.ASSIGNMENT, check_integer),
     Cast(NUMERIC, REAL, CastLevel.IMPLICIT, _numeric_to_real),

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from ipaddress import IPv4Address, ip_address
 from typing import Final
 
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 """The beginning of an IPv6 address that stands for an IPv4 address."""
+_SHORT_FORM: Final = re.compile(r"[0-9]{1,3}(?:\.[0-9]{1,3}){0,2}")
+_MAC_FORM: Final = re.compile(
+    r"H{2}([:-])(?:H{2}\1){4}H{2}|H{4}([.-])H{4}\2H{4}|H{6}[:-]?H{6}".replace("H", "[0-9a-fA-F]")
+)
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -33,6 +38,15 @@ class Inet:
         rest = 8 * size - bits
         return cls(size, (int.from_bytes(address) >> rest << rest).to_bytes(size), bits, address)
 
+    @property
+    def number(self) -> int:
+        """The address as an integer."""
+        return int.from_bytes(self.address)
+
+    def as_network(self) -> Inet:
+        """The value without the bits of its host, as a CIDR has it."""
+        return Inet.of(self.network, self.bits)
+
     def host(self) -> str:
         """The address without the length of the prefix."""
         if self.address.startswith(_MAPPED):
@@ -45,7 +59,11 @@ class Inet:
 
     def is_within(self, other: Inet) -> bool:
         """Whether this network is the other one, or a part of it."""
-        return self.bits >= other.bits and Inet.of(self.address, other.bits).network == other.network
+        return (
+            self.size == other.size
+            and self.bits >= other.bits
+            and Inet.of(self.address, other.bits).network == other.network
+        )
 
     def __str__(self) -> str:
         return self.host() if self.bits == 8 * self.size else self.with_prefix()
@@ -56,8 +74,26 @@ def parse_inet(text: str) -> Inet | None:
     host, slash, bits = text.partition("/")
     if "%" in host or (slash and not (bits.isascii() and bits.isdecimal())):
         return None
+    if slash and _SHORT_FORM.fullmatch(host) and len(bits) < 3 and int(bits) < 8 * host.count(".") + 16:
+        host += ".0" * (3 - host.count("."))
     try:
         address = ip_address(host)
         return Inet.of(address.packed, int(bits) if slash else address.max_prefixlen)
     except ValueError:
         return None
+
+
+def parse_cidr(text: str) -> Inet | None:
+    """The network with this text form, such as `10.1/16`; None if the text is invalid or has bits of a host."""
+    host, slash, bits = text.partition("/")
+    if _SHORT_FORM.fullmatch(host):
+        of_class = 8 * (1 + (int(host.partition(".")[0]) >= 128) + (int(host.partition(".")[0]) >= 192))
+        length = bits if slash else max(of_class, 8 * host.count(".") + 8)
+        text = f"{host}{'.0' * (3 - host.count('.'))}/{length}"
+    found = parse_inet(text)
+    return found if found is not None and found.address == found.network else None
+
+
+def parse_macaddr(text: str) -> str | None:
+    """The usual form of a MAC address, in lower case with colons; None if the text is invalid."""
+    return bytes.fromhex(re.sub("[-:.]", "", text)).hex(":") if _MAC_FORM.fullmatch(text.strip()) else None

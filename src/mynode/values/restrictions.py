@@ -5,6 +5,7 @@
 | NUMERIC(p, s)     | rounded to the scale; 22003 if it is too large | the same  |
 | VARCHAR(n)        | 22001 if longer; but spaces are cut off    | cut off       |
 | CHAR(n)           | the same; spaces at the end are not kept   | the same, cut off |
+| BIT(n), BIT VARYING(n) | 22026 for another length; 22001 if longer | cut off, or filled with zeros |
 | TIMESTAMP(p), TIME(p) | rounded                                | the same      |
 | INTERVAL DAY TO HOUR … | without smaller units; with (p) rounded | the same     |
 | array of one of these | applied to each element                | the same      |
@@ -19,12 +20,13 @@ from typing import TypeAlias
 
 from mynode.base.sql_errors import NumericOutOfRangeError, StringTooLongError
 from mynode.values.arrays import change_elements
+from mynode.values.bit_strings import restricted_bits
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.datetimes import rounded_time, rounded_to
 from mynode.values.intervals import restricted_interval
 from mynode.values.numeric import with_scale
 from mynode.values.portions import strip
-from mynode.values.types import BPCHAR, INTERVAL, NUMERIC, TEXTS, TIME, TIMETZ, SqlType, Value
+from mynode.values.types import BPCHAR, INTERVAL, NUMERIC, TEXTS, TIME, TIMETZ, VARBIT, Category, SqlType, Value
 
 Restrict: TypeAlias = Callable[..., Value]
 """Takes one value of the base type that is not NULL."""
@@ -45,6 +47,8 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
         return _numeric_restriction(*target.modifiers)
     if target.base in TEXTS:
         return _text_restriction(_cut if explicit else _text, target)
+    if target.category is Category.BITS:
+        return partial(restricted_bits, length=target.modifiers[0], varies=target.base is VARBIT, explicit=explicit)
     if target.base is INTERVAL:
         fields, digits = target.modifiers
         return partial(restricted_interval, fields=fields, digits=digits)

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
+from operator import methodcaller
 from typing import TYPE_CHECKING, Any, Final
 
 from mynode.base.invariant import unreachable
@@ -23,11 +24,12 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.arrays import Vector, format_array, parse_array
 from mynode.values.binary import format_bytes, parse_bytes
+from mynode.values.bit_strings import parse_bits
 from mynode.values.citext import Citext
 from mynode.values.datetime_texts import parse_date, parse_time, parse_timestamp, parse_timestamptz, parse_timetz
 from mynode.values.datetimes import format_datetime, format_time
 from mynode.values.documents import Json, Jsonb
-from mynode.values.inet import Inet, parse_inet
+from mynode.values.inet import Inet, parse_cidr, parse_inet, parse_macaddr
 from mynode.values.interval_texts import format_interval, parse_interval
 from mynode.values.intervals import Interval
 from mynode.values.json_paths import parse_path
@@ -40,10 +42,12 @@ from mynode.values.records import Record, format_record, split_record
 from mynode.values.styles import styles
 from mynode.values.types import (
     BIGINT,
+    BIT,
     BOOLEAN,
     BPCHAR,
     BYTEA,
     CHAR_BYTE,
+    CIDR,
     DATE,
     FLOAT,
     INET,
@@ -52,6 +56,7 @@ from mynode.values.types import (
     JSON,
     JSONB,
     JSONPATH,
+    MACADDR,
     MAX_BIGINT,
     MAX_INTEGER,
     MAX_OID,
@@ -62,11 +67,13 @@ from mynode.values.types import (
     REAL,
     SMALLINT,
     TEXT,
+    TID,
     TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
     UUID,
+    VARBIT,
     VARCHAR,
     VECTORS,
     Category,
@@ -86,6 +93,7 @@ else:
 _INTEGER_FORM: Final = re.compile(r"[+-]?[0-9]+", re.ASCII)
 _FLOAT_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
 _UUID_FORM: Final = re.compile(r"\{(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}\}|(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}", re.IGNORECASE)
+_TID_FORM: Final = re.compile(r"\([0-9a-f]+,[0-9]+\)")
 _FLOAT_WORDS: Final = {"nan": math.nan, "inf": math.inf, "infinity": math.inf}
 _BOOLEAN_WORDS: Final = {
     **dict.fromkeys(("t", "tr", "tru", "true", "y", "ye", "yes", "on", "1"), True),
@@ -93,7 +101,7 @@ _BOOLEAN_WORDS: Final = {
 }
 _MOST_CHARS: Final = 64 * KIB
 """The length of the longest text form, except for texts, bytes, JSON and arrays. Spaces around it do not count."""
-_OF_ANY_LENGTH: Final = frozenset((BYTEA, BPCHAR, NAME, CHAR_BYTE, JSON, JSONB))
+_OF_ANY_LENGTH: Final = frozenset((BYTEA, BPCHAR, NAME, CHAR_BYTE, JSON, JSONB, BIT, VARBIT, TID))
 _SHORTEST_OUT_OF_RANGE: Final = 400
 _SPACES: Final = " \t\n\r\f\v"
 _MAX_INTEGER_DIGITS: Final = 4_000
@@ -240,12 +248,13 @@ def format_text(value: Value) -> str:
 
 
 def formatter(type_: SqlType) -> Callable[[Any], str]:
-    """`format_text` for the values of a type. A REAL differs from a float only by its type."""
-    if type_.base is REAL:
-        return format_real
-    if type_.element is not None and type_.element.base is REAL:
-        return lambda value: format_array(value, formatter(REAL))
-    return format_text
+    """`format_text` for the values of a type. Only its type tells a REAL from a float, or the length of a CHAR(n)."""
+    if type_.element is not None:
+        write = formatter(type_.element)
+        return format_text if write is format_text else lambda value: format_array(value, write)
+    if type_.base is BPCHAR and type_.modifiers:
+        return methodcaller("ljust", type_.modifiers[0])
+    return format_real if type_.base is REAL else Inet.with_prefix if type_ is CIDR else format_text
 
 
 def format_real(value: float) -> str:
@@ -306,6 +315,12 @@ def _parse_integer(text: str, target: SqlType, least: int, most: int) -> int | N
     raise NumericOutOfRangeError(f'value "{shortened(text)}" is out of range for type {target}')
 
 
+def _parse_oid(text: str) -> int | None:
+    """A negative number stands for the oid with the same bits."""
+    value = _parse_integer(text, OID, -MAX_INTEGER - 1, MAX_OID)
+    return None if value is None else value % (MAX_OID + 1)
+
+
 def _parse_float(text: str) -> float | None:
     stripped = text.strip(_SPACES)
     word = stripped.lower().lstrip("+-")
@@ -354,9 +369,9 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
             (SMALLINT, -MAX_SMALLINT - 1, MAX_SMALLINT),
             (INTEGER, -MAX_INTEGER - 1, MAX_INTEGER),
             (BIGINT, -MAX_BIGINT - 1, MAX_BIGINT),
-            (OID, 0, MAX_OID),
         )
     },
+    OID: _parse_oid,
     NUMERIC: parse_numeric,
     REAL: _parse_real,
     FLOAT: _parse_float,
@@ -369,6 +384,11 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     INTERVAL: parse_interval,
     UUID: _parse_uuid,
     INET: parse_inet,
+    CIDR: parse_cidr,
+    MACADDR: parse_macaddr,
+    BIT: parse_bits,
+    VARBIT: parse_bits,
+    TID: lambda text: text if _TID_FORM.fullmatch(text) else None,
     JSON: Json.parse,
     JSONB: Jsonb.parse,
     JSONPATH: parse_path,

@@ -21,6 +21,10 @@
 | INTERVAL    | Interval                  | interval                             | INTERVAL DAY TO SECOND(p) and so on |
 | UUID        | uuid.UUID                 | uuid                                 |                                     |
 | INET        | Inet                      | inet                                 |                                     |
+| CIDR        | Inet, a network           | cidr                                 |                                     |
+| MACADDR     | str, 08:00:2b:01:02:03    | macaddr                              |                                     |
+| BIT, VARBIT | str of 0 and 1            | bit, bit varying                     | with (length)                       |
+| TID         | str, (key in hex,0)       | tid                                  | only as `ctid`                      |
 | OID         | int, 32 bits, no sign     | oid                                  |                                     |
 | NAME        | str, at most 63 bytes     | name                                 |                                     |
 | JSON        | documents.Json            | json                                 |                                     |
@@ -144,6 +148,7 @@ class Category(Enum):
     ENUM = "E"
     NETWORK = "I"
     RANGE = "R"
+    BITS = "V"
     OTHER = "U"
     UNKNOWN = "X"
 
@@ -200,7 +205,7 @@ class SqlType:
         if not self.modifiers:
             return -1
         if self.base is NUMERIC:
-            return (self.modifiers[0] << 16 | self.modifiers[1]) + _HEADER_BYTES
+            return (self.modifiers[0] << 16 | self.modifiers[1] & 0x7FF) + _HEADER_BYTES
         if self.base is INTERVAL:
             return self.modifiers[0] << 16 | self.modifiers[1]
         return self.modifiers[0] + (_HEADER_BYTES if self.base in TEXTS else 0)
@@ -230,6 +235,11 @@ TIMETZ: Final = SqlType("time with time zone", 1266, 1270, 12, Category.TIME)
 INTERVAL: Final = SqlType("interval", 1186, 1187, 16, Category.INTERVAL, preferred=True)
 UUID: Final = SqlType("uuid", 2950, 2951, 16)
 INET: Final = SqlType("inet", 869, 1041, -1, Category.NETWORK, preferred=True)
+CIDR: Final = SqlType("cidr", 650, 651, -1, Category.NETWORK)
+MACADDR: Final = SqlType("macaddr", 829, 1040, 6)
+BIT: Final = SqlType("bit", 1560, 1561, -1, Category.BITS)
+VARBIT: Final = SqlType("bit varying", 1562, 1563, -1, Category.BITS, preferred=True)
+TID: Final = SqlType("tid", 27, 1010, 6)
 JSON: Final = SqlType("json", 114, 199)
 JSONB: Final = SqlType("jsonb", 3802, 3807)
 JSONPATH: Final = SqlType("jsonpath", 4072, 4073)
@@ -275,11 +285,13 @@ VECTORS: Final = (INT2VECTOR, OIDVECTOR)
 """Arrays in the catalog whose first element has the subscript 0 (`arrays.Vector`). No column has them."""
 INTEGERS: Final = (SMALLINT, INTEGER, BIGINT)
 """The integer types, from narrowest to widest."""
-STORED_TYPES: Final = (
+FIRST_STORED_TYPES: Final = (
     *(BOOLEAN, *INTEGERS, NUMERIC, REAL, FLOAT, TEXT, VARCHAR, BPCHAR),
     *(BYTEA, DATE, TIMESTAMP, TIMESTAMPTZ, TIME, TIMETZ, INTERVAL, UUID, OID, NAME, CHAR_BYTE, JSON, JSONB, JSONPATH),
     INET,
 )
+"""The types that nodes of every format know."""
+STORED_TYPES: Final = (*FIRST_STORED_TYPES, CIDR, MACADDR, BIT, VARBIT, TID)
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
 SEARCH_NAMES: Final = (REGCONFIG, REGDICTIONARY)
 """The types whose values are names of text search objects."""
@@ -347,7 +359,7 @@ def is_comparable(type_: SqlType) -> bool:
 def holds_the_same(left: SqlType, right: SqlType) -> bool:
     """Whether values of both types are stored and compared in the same way. Modifiers do not matter."""
     return left.base is right.base or any(
-        left.base in alike and right.base in alike for alike in ((TEXT, *SAME_AS_TEXT), INTEGERS)
+        left.base in alike and right.base in alike for alike in ((TEXT, *SAME_AS_TEXT), INTEGERS, (INET, CIDR))
     )
 
 
@@ -378,6 +390,11 @@ _NAMES: Final = {
     UUID: ("UUID",),
     OID: ("OID",),
     INET: ("INET",),
+    CIDR: ("CIDR",),
+    MACADDR: ("MACADDR",),
+    BIT: ("BIT", '"BIT"'),
+    VARBIT: ("VARBIT", "BIT VARYING"),
+    TID: ("TID",),
     JSON: ("JSON",),
     JSONB: ("JSONB",),
     JSONPATH: ("JSONPATH",),
@@ -388,7 +405,7 @@ _BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGIST
 _VARCHAR: Final = frozenset(("VARCHAR", "CHARACTER VARYING", "CHAR VARYING"))
 _CHAR: Final = frozenset(("CHAR", "CHARACTER"))
 _TEXT_FORM: Final = re.compile(
-    r'(_?[A-Z0-9" ]+?)(?:\((\d+(?:,\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII
+    r'(_?[A-Z0-9" ]+?)(?:\((\d+(?:,-?\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII
 )
 
 
@@ -414,6 +431,8 @@ def type_named(name: str, arguments: tuple[int, ...] = ()) -> SqlType | None:
     if name == "BPCHAR" and arguments:
         return _of_length(BPCHAR, "character", arguments)
     type_ = _BY_NAME.get(name)
+    if name == "BIT" or (type_ in (BIT, VARBIT) and arguments):  # Only "bit" in quotes has no length.
+        return _of_length(type_ or BIT, str(type_), arguments or (1,))
     if not arguments or type_ is None:
         return type_
     if type_ is NUMERIC:
@@ -442,14 +461,19 @@ def _numeric(arguments: tuple[int, ...]) -> SqlType:
         raise InvalidParameterValueError("invalid NUMERIC type modifier")
     precision, scale = arguments if len(arguments) == 2 else (arguments[0], 0)
     _check_bounds("NUMERIC precision", precision, 1, MAX_PRECISION)
-    _check_bounds("NUMERIC scale", scale, 0, MAX_PRECISION)
+    _check_bounds("NUMERIC scale", scale, -MAX_PRECISION, MAX_PRECISION)
     return _modified(NUMERIC, f"numeric({precision},{scale})", (precision, scale))
 
 
 def _of_length(base: SqlType, name: str, arguments: tuple[int, ...]) -> SqlType:
     if len(arguments) != 1:
         raise SqlSyntaxError(f'type "{name}" takes one number')
-    _check_bounds(f"length for type {'char' if base is BPCHAR else 'varchar'}", arguments[0], 1, MAX_LENGTH)
+    _check_bounds(
+        f"length for type {'char' if base is BPCHAR else 'varchar' if base is VARCHAR else name}",
+        arguments[0],
+        1,
+        MAX_LENGTH,
+    )
     return _modified(base, f"{name}({arguments[0]})", arguments)
 
 

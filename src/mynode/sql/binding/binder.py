@@ -31,7 +31,7 @@ from mynode.sql.binding.aggregate_calls import (
     names_aggregate,
 )
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
-from mynode.sql.binding.coercion import assignment_mismatch, coerce
+from mynode.sql.binding.coercion import as_bits, assignment_mismatch, coerce
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.literals import integer_value, literal_value
@@ -62,7 +62,7 @@ from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import TABLE_OF_KEY
-from mynode.sql.functions.records import entry_of
+from mynode.sql.functions.records import ROW_ADDRESS, entry_of
 from mynode.sql.functions.registry import is_function
 from mynode.sql.functions.series import as_records
 from mynode.sql.plan.expressions import (
@@ -93,13 +93,13 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import BOOLEAN, OID, RECORD, REGTYPE, TEXT, UNKNOWN, ObjectId, SqlType
+from mynode.values.types import BOOLEAN, OID, RECORD, REGTYPE, TEXT, UNKNOWN, Category, ObjectId, SqlType
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
 _CASTS: Final = (
     *("bool", "bytea", "date", "float4", "float8", "int2", "int4", "int8"),
-    *("numeric", "text", "timestamptz", "uuid", "varchar"),
+    *("cidr", "inet", "name", "oid", "numeric", "text", "timestamptz", "uuid", "varchar"),
 )
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
 
@@ -287,11 +287,21 @@ class Binder:
             )
             self._use(() if marker is None else (marker,), node.position)
             return Constant(oid, OID) if marker is None else Call(TABLE_OF_KEY, (ColumnValue(marker),))
+        if found is None and node.column == "ctid" and (key := self._row_key(node)):
+            return Call(ROW_ADDRESS, (key,))
         if found is None and node.table is None and node.column == "user":  # `user` is not a reserved word here
             return self._calls.function("current_user", (), (), node.position)
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
+
+    def _row_key(self, node: ast.ColumnReference) -> ColumnValue | OuterValue | None:
+        """The key of the current row of the table that `ctid` belongs to, in the innermost query that has one."""
+        if (key := self._scope.row_key(node.table, node.position)) is not None:
+            self._use((key,), node.position)
+            return ColumnValue(key)
+        found = self._outer and self._outer._row_key(node)
+        return found and OuterValue(found.column)
 
     def _has_column(self, node: ast.ColumnReference) -> bool:
         found = self._scope.find(node.table, node.column, node.position)
@@ -464,6 +474,8 @@ class Binder:
             operand = self._array(node.operand, target)
         else:
             operand = self.bind(node.operand)
+        if isinstance(node.operand, ast.BytesLiteral) and target.category is Category.NUMBER:
+            operand = as_bits(operand)
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)

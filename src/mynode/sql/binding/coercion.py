@@ -10,6 +10,7 @@ from mynode.base.sql_errors import DatatypeMismatchError, SqlError
 from mynode.sql.binding.late import text_search
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.functions.bit_strings import from_integer
 from mynode.sql.functions.conversions import cast_function, is_same_value, reads_times, restricting_function
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
@@ -19,7 +20,19 @@ from mynode.values.casts import CastLevel, find_cast
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.text import parse_text
-from mynode.values.types import INTERVAL, REGISTERED, SEARCH_NAMES, TEXT, TEXTS, UNKNOWN, Category, SqlType
+from mynode.values.types import (
+    BIT,
+    BYTEA,
+    INTEGERS,
+    INTERVAL,
+    REGISTERED,
+    SEARCH_NAMES,
+    TEXT,
+    TEXTS,
+    UNKNOWN,
+    Category,
+    SqlType,
+)
 
 
 def coerce(
@@ -35,6 +48,8 @@ def coerce(
     try:
         if target.base is INTERVAL and target.modifiers and isinstance(expression, Constant):
             expression = _with_unit(expression, target)
+        if target.base is BIT and expression.type in INTEGERS and level is CastLevel.EXPLICIT:
+            return _call_or_constant(from_integer(expression.type, target), expression)
         converted = _converted(expression, target.base, level, parameters)
         restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT)
         result = converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
@@ -44,6 +59,12 @@ def coerce(
     if converted is not None and converted is not written and (notes := current_notes()) is not None:
         notes.add_cast(written, converted)
     return result
+
+
+def as_bits(hexadecimal: Expression) -> Expression:
+    """`X'1F'` as a bit string. It means bytes, unless its context needs bits or a number."""
+    value = hexadecimal.value if isinstance(hexadecimal, Constant) else None
+    return Constant(parse_text(f"x{value.hex()}", BIT), BIT) if isinstance(value, bytes) else hexadecimal
 
 
 def _with_unit(constant: Constant, target: SqlType) -> Constant:
@@ -79,6 +100,8 @@ def _converted(
         and len(expression.arguments) == len(target.fields)
     ):
         return _as_row(expression, target, level, parameters)
+    if target.category is Category.BITS and expression.type is BYTEA and isinstance(expression, Constant):
+        return _converted(as_bits(expression), target, level, parameters)
     cast = find_cast(expression.type, target, level)
     if cast is None:
         return None

@@ -66,6 +66,7 @@ class TableNames:
     """Finds the tables and views of one statement, and records them.
 
     Attributes:
+        may_name_ctid: if so, scans also return the keys of their rows.
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
@@ -76,11 +77,25 @@ class TableNames:
         needs: the privileges that the statement needs, each once: the keys contain the objects' `id()`.
     """
 
-    __slots__ = ("_bound", "_reader", "catalog", "locked", "named", "needs", "notices", "path", "used", "used_views")
+    __slots__ = (
+        "_bound",
+        "_reader",
+        "catalog",
+        "locked",
+        "may_name_ctid",
+        "may_name_ctid",
+        "named",
+        "needs",
+        "notices",
+        "path",
+        "used",
+        "used_views",
+    )
 
     def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
         use_types(catalog)
+        self.may_name_ctid = False
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}

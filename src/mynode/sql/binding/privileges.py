@@ -178,6 +178,13 @@ def require_operator(catalog: Catalog, what: str) -> None:
         raise InsufficientPrivilegeError(f"permission denied to {what}", hint=f"This needs the role {OPERATOR}.")
 
 
+def check_may_be_replica(catalog: Catalog) -> None:
+    """Raises `InsufficientPrivilegeError` unless the session's user or its current role is a superuser."""
+    roles = (catalog.roles.get(name) for name in (identity().login, identity().role))
+    if identity() is not FIRST_IDENTITY and not any(role is not None and role.is_superuser for role in roles):
+        raise InsufficientPrivilegeError('permission denied to set parameter "session_replication_role"')
+
+
 def has_privilege(
     catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
 ) -> bool:

@@ -30,11 +30,18 @@ class ColumnIds:
         self._subqueries = count(1)
 
     def column(
-        self, name: str, type_: SqlType, *, nullable: bool, source: str | None = None, deferred: bool = False
+        self,
+        name: str,
+        type_: SqlType,
+        *,
+        nullable: bool,
+        source: str | None = None,
+        deferred: bool = False,
+        declared: SqlType | None = None,
     ) -> PlanColumn:
         """A new column. For the arguments see `PlanColumn`."""
         pause_if_due()
-        return PlanColumn(next(self._next), name, type_, nullable, source, deferred)
+        return PlanColumn(next(self._next), name, type_, nullable, source, deferred, declared)
 
     def subquery_name(self, *, runs_once: bool) -> str:
         """The name of the next sub-query in EXPLAIN."""
@@ -47,7 +54,7 @@ class ColumnIds:
     def of_table(self, table: Table, alias: str) -> tuple[PlanColumn, ...]:
         """A new column for each column of the table, in the same order."""
         return tuple(
-            self.column(column.name, column.type.base, nullable=not column.not_null, source=alias)
+            self.column(column.name, column.type.base, nullable=not column.not_null, source=alias, declared=column.type)
             for column in table.columns
         )
 
@@ -59,7 +66,7 @@ class Source(Frozen):
         name: its alias or, without one, its own name.
         key: the columns of its primary key, if it has one.
         oid: the table's number in `pg_class`, which `tableoid` returns; 0 for everything else.
-        row_key: the column with the keys of the rows, in a query that locks them (FOR UPDATE).
+        row_key: the column with the keys of the rows, in a statement that locks them or names `ctid`.
         qualified: the name with its schema, as in `schema.table.column`; None if there is an alias.
         optional: an outer join can return rows without it, whose columns are all NULL.
         marker: a hidden column that is NULL only in the rows that an outer join returns without this source.
@@ -163,6 +170,13 @@ class Scope(Frozen):
         """The oid of the source with this name, or of the only table; 0 if there is none."""
         found = [source.oid for source in self.sources if source.oid and (name is None or source.is_called(name))]
         return found[0] if len(found) == 1 else 0
+
+    def row_key(self, name: str | None, position: int) -> PlanColumn | None:
+        """The `row_key` of the source with this name, or of the only table. Raises `AmbiguousColumnError`."""
+        found = [each.row_key for each in self.sources if each.row_key and (name is None or each.is_called(name))]
+        if len(found) > 1:
+            raise AmbiguousColumnError('column reference "ctid" is ambiguous', position=position)
+        return found[0] if found else None
 
     def has_source(self, name: str) -> bool:
         """Whether there is a source with this name."""

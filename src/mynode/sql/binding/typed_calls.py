@@ -124,7 +124,9 @@ class TypedCalls:
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:
     """Whether `||` joins arrays, documents or the like, rather than texts."""
     known = set(types) - {UNKNOWN}
-    return any(type_.category is Category.ARRAY for type_ in types) or (len(known) == 1 and known <= _CONCATENATED)
+    return any(type_.category in (Category.ARRAY, Category.BITS) for type_ in types) or (
+        len(known) == 1 and known <= _CONCATENATED
+    )
 
 
 def _level(operand: Expression, wanted: SqlType) -> CastLevel:

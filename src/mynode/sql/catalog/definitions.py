@@ -161,6 +161,9 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             for event, action in (("UPDATE", foreign.on_update), ("DELETE", foreign.on_delete)):
                 if action is not ReferentialAction.NO_ACTION:
                     text += f" ON {event} {action.value}"
+            if foreign.set_on_delete:
+                names = (quoted(table.columns[foreign.columns[each]].name) for each in foreign.set_on_delete)
+                text += f" ({', '.join(names)})"
             return text + _modes(foreign) + " NOT VALID" * foreign.not_valid
 
 

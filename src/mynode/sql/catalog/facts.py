@@ -19,7 +19,7 @@ from mynode.relation.names import SearchPath, is_temporary, real_schema, search_
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.late import partitions, routines
-from mynode.sql.binding.privileges import database_named
+from mynode.sql.binding.privileges import current_role, database_named
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -99,6 +99,9 @@ class CatalogFacts:
     def function_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
         candidates = self._in_schemas(_FUNCTIONS, schema, name)
         return next((oid for oid in candidates if tuple(self._row(_FUNCTIONS[0], oid)["proargtypes"]) == types), None)
+
+    def is_superuser(self) -> bool:
+        return current_role(self._objects.catalog).is_superuser
 
     def database_name(self) -> str:
         return self._objects.catalog.database_name

@@ -10,6 +10,7 @@ from mynode.base.frozen import Frozen
 from mynode.sql.functions.late import schema_prefix
 from mynode.values.types import (
     ANY_ARRAY,
+    BIT,
     BPCHAR,
     BYTEA,
     CITEXT,
@@ -48,6 +49,11 @@ json 114 r i x json_in 321 json_out 322 json_recv 323 json_send 324
 float4 700 v i p float4in 200 float4out 201 float4recv 2424 float4send 2425
 float8 701 v d p float8in 214 float8out 215 float8recv 2426 float8send 2427
 inet 869 r i m inet_in 910 inet_out 911 inet_recv 2496 inet_send 2497
+tid 27 r s p tidin 48 tidout 49 tidrecv 2438 tidsend 2439
+cidr 650 r i m cidr_in 1267 cidr_out 1427 cidr_recv 2498 cidr_send 2499
+macaddr 829 r i p macaddr_in 436 macaddr_out 437 macaddr_recv 2494 macaddr_send 2495
+bit 1560 r i x bit_in 1564 bit_out 1565 bit_recv 2456 bit_send 2457
+varbit 1562 r i x varbit_in 1579 varbit_out 1580 varbit_recv 2458 varbit_send 2459
 bpchar 1042 r i x bpcharin 1044 bpcharout 1045 bpcharrecv 2430 bpcharsend 2431
 varchar 1043 r i x varcharin 1046 varcharout 1047 varcharrecv 2432 varcharsend 2433
 date 1082 v i p date_in 1084 date_out 1085 date_recv 2468 date_send 2469
@@ -181,7 +187,18 @@ def pseudo_type_rows() -> Iterator[Row]:
         yield oid, name, length, length > 0, category, False, *related, *_as_objects(functions), "i", "p", 0
 
 
-_WITH_MODIFIERS: Final = ("array", "bpchar", "interval", "multirange", "numeric", "range", "time", "varchar")
+_WITH_MODIFIERS: Final = (
+    "array",
+    "bit",
+    "varbit",
+    "bpchar",
+    "interval",
+    "multirange",
+    "numeric",
+    "range",
+    "time",
+    "varchar",
+)
 _CSTRING, _INTERNAL, _ANY_ENUM, _ANY_RANGE, _ANY_MULTIRANGE = 2275, 2281, 3500, 3831, 4537
 
 
@@ -263,12 +280,14 @@ def format_type(oid: int, modifier: int | None) -> str:
         return f"{format_type(type_.element.oid, modifier)}[]"
     name = "character" if type_ is BPCHAR and modifier != -1 else schema_prefix(extension_of(type_)) + type_.name
     if modifier is None or modifier < 0:
-        return name
+        return '"bit"' if type_ is BIT and modifier == -1 else name
+    if type_.category is Category.BITS:
+        return f"{name}({modifier})"
     if type_ in TEXTS:
         return f"{name}({modifier - 4})"
     if type_ is INTERVAL:
         return interval_name(modifier >> 16, modifier & 0xFFFF)
     if type_.name == "numeric":
-        return f"{name}({(modifier - 4) >> 16},{(modifier - 4) & 0xFFFF})"
+        return f"{name}({(modifier - 4) >> 16},{((modifier - 4) & 0x7FF ^ 0x400) - 0x400})"
     first, *rest = name.split(" ", 1)
     return " ".join((f"{first}({modifier})", *rest))

@@ -23,7 +23,9 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, DATABASES, DATABASES_END, changed_key
+from mynode.relation.references import IS_REPLICA
 from mynode.sql.binding.names import use_types
+from mynode.sql.binding.privileges import check_may_be_replica
 from mynode.sql.catalog.facts import CatalogFacts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.allowance import allowance
@@ -189,6 +191,12 @@ class ExecutionContext(Struct):
         if self.settings is None:
             raise FeatureNotSupportedError("this statement can run only in a session")
         return self.settings.backend
+
+    def is_replica(self) -> bool:
+        """See `IS_REPLICA`. The privilege is checked here, because a setting can come from many places."""
+        if IS_REPLICA.get():
+            check_may_be_replica(self.unrecorded_catalog())
+        return IS_REPLICA.get()
 
     def require_upgrade(self, what: str) -> None:
         """Raises `FeatureNotSupportedError` while a member runs a program that would overlook or misread `what`."""

@@ -19,7 +19,7 @@ from datetime import datetime
 from typing import TypeAlias
 
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import Catalog, change_view, discard, drop_relation, put_schema, put_table
+from mynode.relation.catalog import FIRST_OID, Catalog, change_view, discard, drop_relation, put_schema, put_table
 from mynode.relation.schema import Column, Partitioning, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (
@@ -44,6 +44,7 @@ from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import string_literal
 from mynode.values.datetime_texts import names_now
 from mynode.values.text import parse_text
+from mynode.values.types import FIRST_STORED_TYPES, REGISTERED, VECTORS, SqlType
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
 
@@ -81,6 +82,31 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run
+
+
+def refusing_new_forms(execute: Execute) -> Execute:
+    """A change of the schema that fails if it stores a type or a clause that a member's older program cannot read."""
+
+    def run(context: ExecutionContext) -> Execution:
+        completion = yield from execute(context)
+        if not context.numbers.all_upgraded():
+            catalog = context.unrecorded_catalog()
+            types = [column.type for table in catalog.tables.values() for column in table.columns]
+            types += [column.type for view in catalog.views.values() for column in view.columns]
+            types += [each.type for schema in catalog.schemas.values() for each in schema.types]
+            if any(key.set_on_delete for table in catalog.tables.values() for key in table.foreign_keys):
+                context.require_upgrade("foreign keys that set only some of their columns")
+            for single in (type_.element or type_ for type_ in types):
+                if _is_new(single):
+                    context.require_upgrade(f"columns of type {single}")
+        return completion
+
+    return run
+
+
+def _is_new(type_: SqlType) -> bool:
+    is_known = type_.base in (*FIRST_STORED_TYPES, *REGISTERED, *VECTORS) or type_.oid >= FIRST_OID
+    return not is_known or min(type_.modifiers, default=0) < 0
 
 
 def _renaming(node: plan.Plan) -> _Renaming:

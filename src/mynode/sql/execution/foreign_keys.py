@@ -91,7 +91,7 @@ class ForeignKeys:
 
     def begin(self, context: ExecutionContext) -> Consequences:
         """Start tracking the changes of a new execution."""
-        return Consequences(self, context)
+        return Consequences(ForeignKeys({}, {}) if context.is_replica() else self, context)
 
 
 class Consequences:
@@ -291,7 +291,12 @@ class Consequences:
                 parent, child = reference.parent.table.columns, reference.child.table.columns
                 columns = zip(new_key, reference.parent_columns, reference.child_columns, strict=True)
                 new_key = tuple([stored_as(value, parent[old].type, child[new_].type) for value, old, new_ in columns])
+        key = reference.foreign_key
+        is_partial = bool(key.set_on_delete) and None in moves.values()
+        kept = set(key.columns) - {key.columns[each] for each in key.set_on_delete} if is_partial else ()
         for number, ordinal in enumerate(reference.child_columns):
+            if ordinal in kept:
+                continue
             new[ordinal] = None if new_key is None else new_key[number]
         return tuple(new)
 

@@ -6,6 +6,7 @@ Functions that do not look at the elements exist once, for `ANY_ARRAY`. Subscrip
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import cache, lru_cache, partial
 from math import prod
 from operator import eq, ge, gt, le, lt, ne
@@ -139,6 +140,43 @@ def with_element(array: Array | None, value: Value, subscript: int | None) -> Ar
     return within_limits((*old[: subscript - 1], *(None,) * (subscript - 1 - len(old)), value, *old[subscript:]))
 
 
+def with_element_at(array: Array | None, value: Value, *subscripts: int | None) -> Array:
+    """The array after `array[i][j]… = value`. An array with several dimensions cannot grow."""
+    if len(subscripts) == 1:
+        return with_element(array, value, subscripts[0])
+    first, *rest = subscripts
+    if first is None or None in rest:
+        raise NullValueNotAllowedError("array subscript in assignment must not be null")
+    if not array:
+        return with_element(None, with_element_at(None, value, *rest), first)
+    sizes = dimensions(array)
+    if len(sizes) != len(subscripts):
+        raise ArraySubscriptError("wrong number of array subscripts")
+    if not all(1 <= (number or 0) <= size for number, size in zip(subscripts, sizes, strict=True)):
+        raise ArraySubscriptError("array subscript out of range")
+    return (*array[: first - 1], with_element_at(array[first - 1], value, *rest), *array[first:])
+
+
+def with_slice(array: Array | None, values: Array | None, *bounds: int | None, has_low: bool) -> Array | None:
+    """The array after `array[low:high] = values`. `bounds` are those that are written. It grows if necessary."""
+    if None in bounds:
+        raise NullValueNotAllowedError("array subscript in assignment must not be null")
+    if values is None:
+        return array
+    _check_one_dimension(array)
+    _check_one_dimension(values)
+    if not array and len(bounds) < 2:
+        raise ArraySubscriptError("array slice subscript must provide both boundaries")
+    low = bounds[0] or 0 if has_low else 1
+    high = bounds[-1] or 0 if len(bounds) > has_low else len(array or ())
+    if high < low:
+        raise ArraySubscriptError("upper bound cannot be less than lower bound")
+    if len(values) <= high - low:
+        raise ArraySubscriptError("source array too small")
+    before = with_element(array, None, low)
+    return within_limits((*before[: low - 1], *values[: high - low + 1], *before[high:]))
+
+
 def slice_of(array: Array, *bounds: int) -> Array:
     """The part within these bounds: the first and the last subscript for each of the first dimensions."""
     if not bounds or not array:
@@ -240,6 +278,10 @@ def from_text(text: str | None, separator: str | None, null: str | None = None) 
     return tuple([None if part == null else part for part in parts] if null is not None else parts)
 
 
+def _parts(text: str | None, separator: str | None, null: str | None = None) -> Array:
+    return from_text(text, separator, null) or ()
+
+
 def filled(value: Value, sizes: Array | None) -> Array:
     """An array with these dimensions whose elements all have this value."""
     _check_one_dimension(sizes)
@@ -337,6 +379,10 @@ def _of_enum(enum: SqlType, array: SqlType) -> Iterator[Function]:
 
 
 ARRAY_FUNCTIONS: Final = (
+    *(
+        replace(returning("string_to_table", (TEXT,) * count, (("string_to_table", TEXT),), _parts), strict=False)
+        for count in (2, 3)
+    ),
     *(
         function
         for array in ARRAYS

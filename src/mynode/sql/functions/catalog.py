@@ -41,6 +41,9 @@ OWNER: Final = 10
 class CatalogFacts(Protocol):
     """Facts about objects in the catalog, by their oids. None means that there is no such object or fact."""
 
+    def is_superuser(self) -> bool:
+        """Whether the current role is a superuser."""
+
     def schemas(self) -> SearchPath:
         """The schemas of the session's search path that exist."""
 

@@ -7,9 +7,11 @@ import codecs
 import hashlib
 from collections.abc import Callable
 from functools import partial
+from struct import Struct
 from typing import Final
 
 from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     InvalidParameterValueError,
@@ -24,7 +26,7 @@ from mynode.sql.syntax.escapes import unescape_unicode
 from mynode.values.binary import escaped, from_escaped, from_hexadecimal
 from mynode.values.portions import change, find, joined, portions, too_long
 from mynode.values.text import check_text, shortened
-from mynode.values.types import BIGINT, BYTEA, INTEGER, TEXT
+from mynode.values.types import BIGINT, BYTEA, FLOAT, INTEGER, REAL, TEXT, UUID
 
 _LONGEST_NAME: Final = 63
 _MAX_CODE_POINT: Final = 0x10FFFF
@@ -110,6 +112,15 @@ def concatenate(left: bytes, right: bytes) -> bytes:
     return left + right if len(left) + len(right) <= MAX_ROW_BYTES else too_long()
 
 
+def _overlay(value: bytes, part: bytes, start: int, length: int | None = None) -> bytes:
+    rest = substring(value, start + (len(part) if length is None else length))
+    return concatenate(concatenate(substring(value, 1, start - 1), part), rest)
+
+
+def _trimmed(strip: Callable[[bytes, bytes], bytes], value: bytes, unwanted: bytes) -> bytes:
+    return strip(value, bytes(byte for byte in with_pauses(range(256)) if byte in unwanted))
+
+
 def bit_count(value: bytes) -> int:
     return sum(int.from_bytes(part).bit_count() for part in portions(value))
 
@@ -177,6 +188,20 @@ def _md5_of_text(text: str) -> str:
 
 ENCODINGS: Final = (
     Function("||", (BYTEA, BYTEA), BYTEA, concatenate, is_operator=True),
+    Function("btrim", (BYTEA, BYTEA), BYTEA, partial(_trimmed, bytes.strip)),
+    Function("ltrim", (BYTEA, BYTEA), BYTEA, partial(_trimmed, bytes.lstrip)),
+    Function("rtrim", (BYTEA, BYTEA), BYTEA, partial(_trimmed, bytes.rstrip)),
+    *(Function("overlay", (BYTEA, BYTEA, *(INTEGER,) * count), BYTEA, _overlay) for count in (1, 2)),
+    *(
+        Function(f"{name}send", (type_,), BYTEA, Struct(code).pack)
+        for name, type_, code in (
+            ("int4", INTEGER, ">i"),
+            ("int8", BIGINT, ">q"),
+            ("float4", REAL, ">f"),
+            ("float8", FLOAT, ">d"),
+        )
+    ),
+    Function("uuid_send", (UUID,), BYTEA, lambda value: value.bytes),
     Function("length", (BYTEA,), INTEGER, len, "len({0})"),
     Function("octet_length", (BYTEA,), INTEGER, len, "len({0})"),
     Function("bit_length", (BYTEA,), INTEGER, lambda value: 8 * len(value)),

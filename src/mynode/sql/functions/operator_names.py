@@ -8,6 +8,7 @@ from typing import Final
 
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
+from mynode.values.casts import check_bigint
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, JSONB, NUMERIC, REAL, SMALLINT, TEXT
 
 _NUMBERS: Final = {SMALLINT: "int2", INTEGER: "int4", BIGINT: "int8", REAL: "float4", FLOAT: "float8"}
@@ -37,5 +38,6 @@ def operators_by_name(operators: Iterable[Function]) -> Iterator[Function]:
     for type_, prefix in (*_NUMBERS.items(), (NUMERIC, "numeric_"), (TEXT, "text_")):
         for suffix, name in (("larger", "greatest"), ("smaller", "least")):
             yield Function(prefix + suffix, (type_, type_), type_, choice(name, type_).implementation)
+    yield Function("int8inc", (BIGINT,), BIGINT, lambda number: check_bigint(number + 1))
     yield Function("booland_statefunc", (BOOLEAN, BOOLEAN), BOOLEAN, min)
     yield Function("boolor_statefunc", (BOOLEAN, BOOLEAN), BOOLEAN, max)

@@ -8,10 +8,14 @@ from typing import Final
 
 from mynode.sql.functions.function import Function
 from mynode.values.records import Record
-from mynode.values.types import RECORD, SqlType
+from mynode.values.types import BYTEA, RECORD, TID, SqlType
 
 _KEPT: Final = 1_024
 ROW: Final = "row"
+
+
+ROW_ADDRESS: Final = Function("ctid", (BYTEA,), TID, lambda key: f"({key.hex()},0)")
+"""`ctid`, computed from the row's key. Addresses sort as the keys do."""
 
 
 @lru_cache(_KEPT)

@@ -36,6 +36,7 @@ from mynode.sql.functions.aggregates import extreme_of_enum
 from mynode.sql.functions.arithmetic import ARITHMETIC
 from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, functions_for
 from mynode.sql.functions.backends import BACKENDS
+from mynode.sql.functions.bit_strings import BIT_AGGREGATES, BIT_STRINGS
 from mynode.sql.functions.bits import BITS
 from mynode.sql.functions.catalog import CATALOG
 from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum
@@ -47,6 +48,7 @@ from mynode.sql.functions.dates import DATES
 from mynode.sql.functions.encodings import ENCODINGS
 from mynode.sql.functions.formatting import FORMATTING
 from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.identifiers import IDENTIFIERS
 from mynode.sql.functions.inet import INET_FUNCTIONS
 from mynode.sql.functions.interval_templates import INTERVAL_TEMPLATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES, INTERVALS
@@ -117,6 +119,8 @@ FUNCTIONS: Final = (
     *MATHEMATICS,
     *TRIGONOMETRY,
     *BITS,
+    *IDENTIFIERS,
+    *BIT_STRINGS,
     *INET_FUNCTIONS,
     *DATES,
     *DATE_ARITHMETIC,
@@ -160,7 +164,7 @@ else:
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
 _CACHED_CHOICES: Final = 4_096
 
-AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES)
+AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
 _AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | {aggregate.name for aggregate in AGGREGATES}
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
 

@@ -1,8 +1,7 @@
-"""Regular expressions: `~`, SIMILAR TO, `regexp_replace` and the like. RE2 matches every pattern in linear time.
+"""Regular expressions: `~`, SIMILAR TO, `regexp_replace` and the like. RE2 matches patterns in linear time.
 
-As in PostgreSQL, the leftmost longest match wins, unless the quantifiers are lazy (`*?`). A pattern with both greedy
-and lazy quantifiers can only test a text, but not extract or replace a part of it: RE2 does not have PostgreSQL's rules
-for the length of such a match.
+As in PostgreSQL, the leftmost longest match wins, unless the quantifiers are lazy (`*?`). The few patterns that RE2
+cannot match in this way go to `backtracking`.
 """
 
 from __future__ import annotations
@@ -14,10 +13,10 @@ from itertools import chain, islice
 from typing import Final, Protocol, TypeVar
 
 from mynode.base.limits import MAX_ROW_BYTES
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import (
-    FeatureNotSupportedError,
+    EscapeCharacterError,
     InvalidEscapeSequenceError,
     InvalidParameterValueError,
     ProgramLimitExceededError,
@@ -64,8 +63,8 @@ class Match(Protocol):
     def groups(self) -> tuple[str | None, ...]:
         """The texts of all groups."""
 
-    def span(self) -> tuple[int, int]:
-        """The positions of the whole match."""
+    def span(self, number: int = 0) -> tuple[int, int]:
+        """The offsets of a group; -1 if it took no part in the match."""
 
 
 class _Compiled(Protocol):
@@ -97,11 +96,6 @@ class _Expression:
 
     def _compiled(self, *, for_ascii: bool) -> _Compiled:
         found = translate(self._pattern, read_flags(self._letters, Flags()), for_ascii=for_ascii)
-        if found.greedy and found.lazy and not self._tests:
-            raise FeatureNotSupportedError(
-                "a regular expression with both greedy and lazy parts can only test a text",
-                hint="To stop at a character, use [^...]* instead of .*?, for example <[^>]*> instead of <.*?>.",
-            )
         with late_import("regular expressions"):
             import re2
 
@@ -115,7 +109,13 @@ class _Expression:
         except re2.error as error:
             why = error.args[0].decode(errors="replace").split(":")[0]  # drop the translated pattern that follows
             raise invalid(_REASONS.get(why, why)) from None
-        return compiled
+        if not (found.backtracks or (found.greedy and found.lazy and not self._tests)):
+            return compiled
+        with late_import("regular expressions"):
+            from mynode.sql.functions.backtracking import Backtracking
+
+        found = translate(self._pattern, read_flags(self._letters, Flags()), for_ascii=for_ascii, for_re2=False)
+        return Backtracking(found, _aside, tests=self._tests)
 
     def _fitting(self, text: str) -> _Compiled:
         if text.isascii():
@@ -277,10 +277,46 @@ def _split_to_array(text: str, pattern: str, letters: str = "") -> Row:
     return tuple(parts)
 
 
-def _substr(text: str, pattern: str, start: int = 1, number: int = 1, letters: str = "") -> str | None:
-    for ordinal, match in enumerate(_from(text, pattern, start, letters, "regexp_substr"), 1):
-        if ordinal == _positive("n", number):
-            return match.group()
+def _substr(text: str, pattern: str, start: int = 1, number: int = 1, letters: str = "", group: int = 0) -> str | None:
+    span = _span(_from(text, pattern, start, letters, "regexp_substr"), number, group)
+    return None if span is None else text[span[0] : span[1]]
+
+
+def _instr(
+    text: str, pattern: str, start: int = 1, number: int = 1, after: int = 0, letters: str = "", group: int = 0
+) -> int:
+    if after not in (0, 1):
+        raise InvalidParameterValueError(f'invalid value for parameter "endoption": {after}')
+    span = _span(_from(text, pattern, start, letters, "regexp_instr"), number, group)
+    return 0 if span is None else span[after] + 1
+
+
+def _span(matches: Iterator[Match], number: int, group: int) -> tuple[int, int] | None:
+    """The offsets of a group in the match with this number. Without parentheses, group 1 is the whole match."""
+    if group < 0:
+        raise InvalidParameterValueError(f'invalid value for parameter "subexpr": {group}')
+    match = next(islice(matches, _positive("n", number) - 1, None), None)
+    if match is None or group > max(len(match.groups()), 1):
+        return None
+    span = match.span(group if match.groups() else 0)
+    return None if span[0] < 0 else span
+
+
+def _similar_part(text: str, pattern: str, escape: str) -> str | None:
+    """`substring(text SIMILAR pattern ESCAPE escape)`: the part between two escaped double quotes."""
+    parts = pattern.split(f'{escape}"') if escape else [pattern]
+    if len(parts) > 3:
+        raise EscapeCharacterError(
+            "SQL regular expression may not contain more than two escape-double-quote separators"
+        )
+    before, middle, after = (("", *parts, "") if len(parts) == 1 else (*parts, ""))[:3]
+    tests = [_of_standard(each, escape)[1:-1] for each in (before, middle, after)]
+    rest = _expression(f"^({tests[1]}){tests[2]}$")
+    if not similar(text, f"({before})({middle})({after})", escape):
+        return None
+    for start in with_pauses(range(len(text) + 1)):  # The first part takes as little as it can.
+        if matches(text[:start], f"^{tests[0]}$") and (match := rest.first(text[start:])):
+            return match.group(1)
     return None
 
 
@@ -372,9 +408,14 @@ REGULAR_EXPRESSIONS: Final = (
     *(Function("regexp_like", (*_TEXTS, *more), BOOLEAN, matches_with) for more in ((), (TEXT,))),
     *(Function("regexp_count", (*_TEXTS, *more), INTEGER, _count) for more in ((), (INTEGER,), (INTEGER, TEXT))),
     *(
-        Function("regexp_substr", (*_TEXTS, *more), TEXT, _substr, nullable=True)
-        for more in ((), (INTEGER,), (INTEGER, INTEGER), (INTEGER, INTEGER, TEXT))
+        Function("regexp_substr", (*_TEXTS, INTEGER, INTEGER, TEXT, INTEGER)[:count], TEXT, _substr, nullable=True)
+        for count in range(2, 7)
     ),
+    *(
+        Function("regexp_instr", (*_TEXTS, INTEGER, INTEGER, INTEGER, TEXT, INTEGER)[:count], INTEGER, _instr)
+        for count in range(2, 8)
+    ),
+    Function("substring", (TEXT, TEXT, TEXT), TEXT, _similar_part, nullable=True),
     *(Function("regexp_match", (*_TEXTS, *more), _ARRAY, _match, nullable=True) for more in ((), (TEXT,))),
     *(Function("regexp_split_to_array", (*_TEXTS, *more), _ARRAY, _split_to_array) for more in ((), (TEXT,))),
     *(

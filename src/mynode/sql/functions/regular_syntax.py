@@ -5,11 +5,13 @@
     a{2}{         a{2}\\{
     \\d+           [0-9]+, or [\\p{Nd}]+ for non-ASCII texts
 
-Back references, lookahead and lookbehind are rejected, because they cannot be matched in linear time.
+RE2 has no back references, lookahead or lookbehind. A pattern with them is translated twice: for RE2 without them,
+which checks its syntax and its size, and then for `backtracking`.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import Final
 
@@ -47,6 +49,9 @@ _ANCHORS: Final = {"A": r"\A", "Z": r"\z", "y": r"\b", "Y": r"\B"}
 _HEXADECIMAL: Final = {"u": 4, "U": 8, "x": 8}
 _QUANTIFIERS: Final = "*+?"
 _UNREPEATABLE: Final = [["^"], ["$"], *([anchor] for anchor in _ANCHORS.values())]
+_CODE: Final = re.compile(r"\\(?:x\{(\w+)\}|.)", re.DOTALL)
+"""An escape, which may give the code of a character."""
+_WORD_EDGES: Final = {"y": r"\b", "Y": r"\B", "m": r"\m", "M": r"\M"}
 _SPECIAL: Final = frozenset(r"\.+*?()|[]{}^$")
 
 
@@ -109,14 +114,20 @@ class Translation(Frozen):
 
     Attributes:
         greedy, lazy: whether it has parts that match as much, or as little, as possible. Alternatives are greedy.
+        starts_lazy: the first of these parts is lazy.
+        looks_ahead: whether it matches depends on what follows the match.
+        backtracks: it has parts that RE2 lacks.
     """
 
     pattern: str
     greedy: bool
     lazy: bool
+    starts_lazy: bool = False
+    looks_ahead: bool = False
+    backtracks: bool = False
 
 
-def translate(pattern: str, flags: Flags, *, for_ascii: bool) -> Translation:
+def translate(pattern: str, flags: Flags, *, for_ascii: bool, for_re2: bool = True) -> Translation:
     """Translate a pattern, including the flags at its beginning, as in `(?i)foo`.
 
     Args:
@@ -124,7 +135,7 @@ def translate(pattern: str, flags: Flags, *, for_ascii: bool) -> Translation:
 
     Raises:
         InvalidRegularExpressionError: the pattern is malformed.
-        FeatureNotSupportedError: it cannot be matched in linear time.
+        FeatureNotSupportedError: it has a collating element.
     """
     if pattern.startswith("***="):
         pattern, flags.literal = pattern[4:], True
@@ -136,7 +147,7 @@ def translate(pattern: str, flags: Flags, *, for_ascii: bool) -> Translation:
             raise invalid("parentheses () not balanced")
         read_flags(letters, flags)
         pattern = rest
-    return _Translator(pattern, flags, for_ascii=for_ascii).translation()
+    return _Translator(pattern, flags, for_ascii=for_ascii, for_re2=for_re2).translation()
 
 
 def invalid(why: str) -> InvalidRegularExpressionError:
@@ -151,15 +162,23 @@ def escaped(text: str) -> str:
 class _Translator:
     """Translates one pattern, from its first to its last character."""
 
-    __slots__ = ("_cursor", "_flags", "_greedy", "_lazy", "_output", "_pattern", "_sets")
+    __slots__ = (
+        *("_backtracks", "_cursor", "_flags", "_for_re2", "_greediness"),
+        *("_groups", "_looks_ahead", "_open", "_output", "_pattern", "_sets"),
+    )
 
-    def __init__(self, pattern: str, flags: Flags, *, for_ascii: bool) -> None:
+    def __init__(self, pattern: str, flags: Flags, *, for_ascii: bool, for_re2: bool) -> None:
         self._pattern = pattern
         self._flags = flags
         self._sets = _ASCII if for_ascii else _UNICODE
         self._cursor = 0
         self._output: list[str] = []
-        self._greedy = self._lazy = False
+        self._for_re2 = for_re2
+        self._greediness: list[bool] = []
+        self._backtracks = self._looks_ahead = False
+        self._groups = 0
+        self._open: list[int | None] = []
+        """The open parentheses: the number of a group, 0 if it captures nothing, None for lookahead and lookbehind."""
 
     def translation(self) -> Translation:
         flags = self._flags
@@ -172,7 +191,16 @@ class _Translator:
         while self._cursor < len(self._pattern):
             pause_if_due()
             self._output.append(self._next())
-        return Translation(prefix + "".join(self._output), self._greedy, self._lazy)
+        pattern, kinds = prefix + "".join(self._output), self._greediness
+        if not self._for_re2:
+            pattern = _CODE.sub(lambda code: code[0] if code[1] is None else f"\\U{code[1]:0>8}", pattern)
+        return Translation(
+            pattern, True in kinds, False in kinds, kinds[:1] == [False], self._looks_ahead, self._backtracks
+        )
+
+    def _beyond_re2(self, text: str, stand_in: str) -> str:
+        self._backtracks = True
+        return stand_in if self._for_re2 else text
 
     def _take(self) -> str:
         character = self._pattern[self._cursor]
@@ -202,7 +230,12 @@ class _Translator:
             case "*" | "+" | "?":
                 return self._quantified(character)
             case "|":
-                self._greedy = True
+                self._greediness.append(True)
+            case ")":
+                del self._open[-1:]
+            case "$":
+                self._looks_ahead = True
+                return "$" if self._for_re2 or self._flags.whole_lines else r"\Z"
             case "#" if self._flags.expanded:
                 end = self._pattern.find("\n", self._cursor)
                 self._cursor = len(self._pattern) if end < 0 else end
@@ -214,40 +247,46 @@ class _Translator:
     def _quantified(self, quantifier: str) -> str:
         if self._at("?"):
             self._cursor += 1
-            self._lazy = True
             quantifier += "?"
-        else:
-            self._greedy = True
+        self._greediness.append(len(quantifier) == 1 or not quantifier.endswith("?"))
         if self._pattern[self._cursor : self._cursor + 1] in tuple(_QUANTIFIERS) or self._output[-1:] in _UNREPEATABLE:
             raise invalid("quantifier operand invalid")
         return quantifier
 
     def _parenthesis(self) -> str:
         if not self._at("?"):
-            return "("
+            captures = None not in self._open
+            self._groups += captures
+            self._open.append(self._groups * captures)
+            return "(" if captures else "(?:"
         if self._at("?:"):
             self._cursor += 2
+            self._open.append(0)
             return "(?:"
         if self._at("?#"):
             end = self._pattern.find(")", self._cursor)
             self._cursor = len(self._pattern) if end < 0 else end + 1
             return ""
-        if self._at("?=") or self._at("?!") or self._at("?<"):
-            raise FeatureNotSupportedError("lookahead and lookbehind in regular expressions are not supported")
+        for kind in filter(self._at, ("?=", "?!", "?<=", "?<!")):
+            self._cursor += len(kind)
+            self._open.append(None)
+            self._looks_ahead = True
+            return self._beyond_re2(f"({kind}", "(?:")
         raise invalid("quantifier operand invalid")
 
     def _escape(self) -> str:
         if self._cursor == len(self._pattern):
             raise invalid("invalid escape \\ sequence")
         letter = self._take()
-        if letter in "yYmM" and self._sets is _UNICODE:
-            raise FeatureNotSupportedError(
-                f"\\{letter} in a regular expression is supported only for texts of ASCII characters"
-            )
-        if letter in _ANCHORS:
-            return _ANCHORS[letter]
-        if letter in "mM":
+        if letter in _WORD_EDGES:
             return self._word_edge(letter)
+        if letter in _ANCHORS:
+            self._looks_ahead |= letter == "Z"
+            return _ANCHORS[letter] if self._for_re2 else f"\\{letter}"
+        if letter in "123456789" and not self._pattern[self._cursor : self._cursor + 1].isdigit():
+            if int(letter) > self._groups or int(letter) in self._open or None in self._open:
+                raise invalid("invalid backreference number")
+            return self._beyond_re2(f"\\g<{letter}>", ".")
         if letter in "dsw":
             return f"[{self._sets[letter]}]"
         if letter in "DSW":
@@ -256,15 +295,11 @@ class _Translator:
         return self._character(letter)
 
     def _word_edge(self, letter: str) -> str:
-        """`\\m` before, or `\\M` after, a letter or digit is `\\b`. Elsewhere, RE2 has nothing that means the same."""
-        beside = (
-            self._pattern[self._cursor : self._cursor + 1] if letter == "m" else self._pattern[: self._cursor - 2][-1:]
-        )
-        if beside.isalnum() or beside == "_":
-            return r"\b"
-        raise FeatureNotSupportedError(
-            f"\\{letter} in regular expressions is supported only beside a letter or digit", hint="Use \\y."
-        )
+        """RE2 knows only `\\y` and `\\Y`, and only for ASCII."""
+        self._looks_ahead = True
+        if letter in "yY" and self._sets is _ASCII:
+            return _WORD_EDGES[letter]
+        return self._beyond_re2(_WORD_EDGES[letter], r"\b")
 
     def _character(self, letter: str) -> str:
         """An escape that means one character."""
@@ -286,7 +321,7 @@ class _Translator:
                 raise invalid("invalid escape \\ sequence")
             return f"\\x{{{digits}}}"
         if letter.isdigit():
-            raise FeatureNotSupportedError("back references in regular expressions are not supported")
+            raise FeatureNotSupportedError("octal escapes and back references above 9 are not supported")
         if letter.isalpha():
             raise invalid("invalid escape \\ sequence")
         return escaped(letter)
@@ -294,7 +329,8 @@ class _Translator:
     def _brackets(self) -> str:
         """`[...]`. If the first character is `]`, it stands for itself."""
         if self._at("[:<:]]") or self._at("[:>:]]"):
-            raise FeatureNotSupportedError("[[:<:]] and [[:>:]] in regular expressions are not supported: use \\y")
+            self._cursor += len("[:<:]]")
+            return self._word_edge("m" if self._pattern[self._cursor - 4] == "<" else "M")
         is_negated = self._at("^")
         self._cursor += is_negated
         parts: list[str] = []

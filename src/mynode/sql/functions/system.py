@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
-from datetime import date, datetime
+from datetime import UTC, date, datetime, timedelta
 from random import Random
 from typing import Any, Final, Protocol
 
@@ -21,8 +21,12 @@ from mynode.relation.roles import OPERATOR, identity
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
-from mynode.values.time_zones import to_local
-from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
+from mynode.values.time_zones import session_zone, to_local
+from mynode.values.types import BIGINT, BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
+
+_IDS_SINCE: Final = datetime(2020, 1, 1, tzinfo=UTC)
+_SESSION_BITS: Final = 11
+"""With so many, the ids of transactions fit a BIGINT for 140 years."""
 
 
 class SessionSettings(Protocol):
@@ -114,6 +118,16 @@ def _statement_time(context: _Context) -> datetime:
     return moment
 
 
+def _transaction_id(context: _Context) -> int:
+    """The transaction's start in microseconds, followed by the last bits of its session's process id."""
+    started = (context.now - _IDS_SINCE) // timedelta(microseconds=1)
+    return started << _SESSION_BITS | settings_of(context).backend.pid % (1 << _SESSION_BITS)
+
+
+def _time_of_day(context: _Context) -> str:
+    return _clock(context).astimezone(session_zone()).strftime("%a %b %d %H:%M:%S.%f %Y %Z")
+
+
 def settings_of(context: _Context) -> SessionSettings:
     """The settings of the statement's session. Raises `FeatureNotSupportedError` if it runs without one."""
     if context.settings is None:
@@ -131,6 +145,8 @@ def _database(context: _Context) -> str:
 
 
 def _current_setting(context: _Context, name: str) -> str:
+    if _known_length(name) == "is_superuser":
+        return "on" if context.facts().is_superuser() else "off"
     return settings_of(context).get(_known_length(name))
 
 
@@ -148,7 +164,7 @@ def _set_config(context: _Context, name: str | None, text: str | None, is_local:
     if name is None:
         raise NullValueNotAllowedError("SET requires parameter name")
     name = _known_length(name)
-    catalog = context.catalog() if name in ("role", "session_authorization") else None
+    catalog = context.catalog() if name in ("role", "session_authorization", "session_replication_role") else None
     return settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
 
 
@@ -185,6 +201,12 @@ SYSTEM: Final = (
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("pg_trigger_depth", (), INTEGER, _trigger_depth, takes_context=True),
+    *(
+        Function(name + suffix, (), BIGINT, _transaction_id, takes_context=True)
+        for name in ("txid_current", "pg_current_xact_id")
+        for suffix in ("", "_if_assigned")
+    ),
+    Function("timeofday", (), TEXT, _time_of_day, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
     Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),
     *(

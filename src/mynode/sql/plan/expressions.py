@@ -30,6 +30,7 @@ class PlanColumn:
         source: the name or alias of its table; None for a computed column.
         nullable: False if it certainly holds no NULL.
         deferred: it can hold a `Deferred` error, which is raised only if the value is used.
+        declared: its type with modifiers, if it comes straight from a table's column or from a cast.
     """
 
     id: int
@@ -38,6 +39,12 @@ class PlanColumn:
     nullable: bool = field(compare=False)
     source: str | None = field(compare=False, default=None)
     deferred: bool = field(compare=False, default=False)
+    declared: SqlType | None = field(compare=False, default=None)
+
+    @property
+    def declared_type(self) -> SqlType:
+        """The type that clients see, and that a view or table made from the query gets: VARCHAR(20), for example."""
+        return self.declared if self.declared is not None and self.declared.base is self.type else self.type
 
 
 class Constant(Frozen):

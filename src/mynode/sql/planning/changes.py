@@ -10,29 +10,35 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import DuplicateColumnError, FeatureNotSupportedError, GeneratedAlwaysError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    DuplicateColumnError,
+    FeatureNotSupportedError,
+    GeneratedAlwaysError,
+    SqlSyntaxError,
+    UndefinedColumnError,
+)
 from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
-from mynode.sql.binding.documents import changed_part
+from mynode.sql.binding.domains import with_attribute_rules
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.parts import PartBinder
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.catalog.objects import FIRST_ID
-from mynode.sql.functions.arrays import with_element
-from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, is_nullable
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, is_nullable
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
 from mynode.sql.planning.from_clause import named_rows, side_by_side
@@ -40,7 +46,7 @@ from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import HSTORE, INTEGER, JSONB, TEXT
+from mynode.values.types import TEXT
 
 
 class _ChangedRows(Frozen):
@@ -131,6 +137,8 @@ class ChangePlanner:
         source = statement.source
         if isinstance(source, ast.DefaultValues):
             return plan.ValueRows((tuple(default_of(column, self._ids) for column in table.columns),), columns)
+        if statement.paths:
+            return self._rows_in_parts(table, columns, statement)
         targets = _target_columns(table, statement.columns)
         ignored = {
             ordinal
@@ -168,6 +176,22 @@ class ChangePlanner:
         rows = [(self._inserted_row(table, binder, cells), binder.take_pending()) for cells in rows_given]
         return value_rows(rows, columns, self._ids)
 
+    def _rows_in_parts(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
+        """The rows of `INSERT INTO t (a[1], b.field) VALUES ...`. Each is like an UPDATE of a row of NULLs."""
+        source, names = statement.source, statement.columns or ()
+        if not isinstance(source, ast.Values):
+            raise FeatureNotSupportedError(
+                "parts of columns can be inserted only with VALUES", position=source.position
+            )
+        binder, rows = self._queries.binder(Scope(), "VALUES"), []
+        nulls = [Constant(None, column.type) for column in columns]
+        for values in source.rows:
+            _check_width(len(values), range(len(names)), statement)
+            given = self._assignments(table, list(map(ast.Assignment, names, values, statement.paths)), binder, nulls)
+            row = (given.get(ordinal) or default_of(column, self._ids) for ordinal, column in enumerate(table.columns))
+            rows.append((tuple(row), binder.take_pending()))
+        return value_rows(rows, columns, self._ids)
+
     def _inserted_row(
         self, table: Table, binder: Binder, given: dict[int, ast.Expression | ast.Default]
     ) -> tuple[Expression, ...]:
@@ -193,7 +217,7 @@ class ChangePlanner:
             Scope((Source(name, present),)), Scope((Source("excluded", excluded),)), clause.update.position
         )
         binder = self._queries.binder(scope, "ON CONFLICT DO UPDATE")
-        new_values = self._assignments(table, clause.update.assignments, binder, present)
+        new_values = self._assignments(table, clause.update.assignments, binder, list(map(ColumnValue, present)))
         values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(present))
         where = clause.update.where
         pending = binder.take_pending()
@@ -218,7 +242,9 @@ class ChangePlanner:
         table = self._target(statement, UPDATE)
         changed = self._changed_rows(table, statement.table, statement.sources, statement.where)
         binder = self._queries.binder(changed.scope, "UPDATE")
-        new_values = self._assignments(table, statement.assignments, binder, changed.scan.columns)
+        new_values = self._assignments(
+            table, statement.assignments, binder, list(map(ColumnValue, changed.scan.columns))
+        )
         name = statement.table.alias or table.name
         new_columns = self._ids.of_table(table, name)
         passed = (changed.scan.columns[-1], *changed.source_columns(statement.returning))
@@ -250,9 +276,9 @@ class ChangePlanner:
         table: Table,
         assignments: Sequence[ast.Assignment | ast.RowAssignment],
         binder: Binder,
-        columns: Sequence[PlanColumn],
+        old_row: Sequence[Expression],
     ) -> dict[int, Expression]:
-        """The new values, by column ordinal. `columns` are the old row's columns."""
+        """The new values, by column ordinal."""
         values: dict[int, Expression] = {}
         in_parts: set[int] = set()
         """The columns that are assigned piece by piece, through subscripts."""
@@ -261,7 +287,7 @@ class ChangePlanner:
                 case ast.Assignment(name, value, subscripts) if subscripts:
                     target = _assignable(table, name, values.keys() - in_parts, to_default=False)
                     in_parts.add(target)
-                    before = values.get(target) or ColumnValue(columns[target])
+                    before = values.get(target) or old_row[target]
                     values[target] = self._changed_part(table.columns[target], assignment, before, binder)
                 case ast.Assignment(name, value):
                     to_default = isinstance(value, ast.Default)
@@ -287,28 +313,13 @@ class ChangePlanner:
     def _changed_part(
         self, column: Column, assignment: ast.Assignment, before: Expression, binder: Binder
     ) -> Expression:
-        """The new value of a column for `column[i][j] = value`. `before` is its value after earlier assignments."""
-        name, value, subscripts = assignment.column, assignment.value, assignment.subscripts
+        """The new value of a column for `column[i].field = value`. `before` is its value after earlier assignments."""
+        name, value = assignment.column, assignment.value
         if isinstance(value, ast.Default):
             raise FeatureNotSupportedError("cannot set a part of a value to DEFAULT", position=name.position)
-        element, first = column.type.element, subscripts[0]
-        if element is not None and len(subscripts) == 1 and not first.is_slice and first.low is not None:
-            array = column.type.base
-            function = Function("array_set", (array, element.base, INTEGER), array, with_element, strict=False)
-            subscript = binder.of_type(first.low, INTEGER, "a subscript", CastLevel.ASSIGNMENT)
-            return Call(function, (before, binder.assigned(value, element, column.name), subscript))
-        if column.type is HSTORE and len(subscripts) == 1 and not first.is_slice and first.low is not None:
-            key = binder.of_type(first.low, TEXT, "a subscript", CastLevel.ASSIGNMENT)
-            operands = before, key, binder.assigned(value, TEXT, column.name)
-            return TypedCalls(self._parameters).function("hstore_set", operands, (), name.position)
-        if column.type is not JSONB:
-            raise FeatureNotSupportedError(
-                "only parts of a JSONB or HSTORE and elements of a one-dimensional array can be assigned",
-                position=name.position,
-            )
-        steps = [binder.bind(part.low or ast.NullLiteral(name.position)) for part in subscripts]
-        new = binder.assigned(value, JSONB, column.name)
-        return changed_part(TypedCalls(self._parameters), before, subscripts, steps, new, name.position)
+        parts = PartBinder(binder, TypedCalls(self._parameters), name)
+        new = partial(binder.assigned, value, column_name=name.name)
+        return with_attribute_rules(parts.changed(before, column.type, assignment.subscripts, new))
 
     def _delete(self, statement: ast.Delete) -> plan.Delete:
         table = self._target(statement, DELETE)
@@ -336,7 +347,8 @@ class ChangePlanner:
             if table.id != NO_ID
             else routines.rows_of_view(scan, self._tables, self._queries)
         )
-        scope, others = Scope((_source(named, table, columns, scan.key),)), Scope()
+        source = _source(named, table, columns, scan.key)
+        scope, others = Scope((source if table.id == NO_ID else replace(source, row_key=scan.key),)), Scope()
         if sources:
             rows = self._queries.rows(sources)
             others = rows.scope
@@ -358,7 +370,7 @@ class ChangePlanner:
         outputs = [output for item in items for output in outputs_of(item, scope, binder)]
         values = tuple(binder.settled(output.value) for output in outputs)
         columns = tuple(
-            self._ids.column(output.name, value.type, nullable=is_nullable(value))
+            self._ids.column(output.name, value.type, nullable=is_nullable(value), declared=output.declared)
             for output, value in zip(outputs, values, strict=True)
         )
         return plan.Returning(per_row(row, None, (values, binder.take_pending()), self._ids), columns)
@@ -404,7 +416,11 @@ def _source(
 
 def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:
     """The ordinal of a column that an UPDATE assigns to. `known` holds the columns already assigned."""
-    target = find_column(table, name.name, name.position)
+    try:
+        target = find_column(table, name.name, name.position)
+    except UndefinedColumnError as error:
+        error.hint = "Write the column name without the table name." if name.name == table.name else error.hint
+        raise
     if target in known:
         raise SqlSyntaxError(f'multiple assignments to same column "{name.name}"', position=name.position)
     column = table.columns[target]

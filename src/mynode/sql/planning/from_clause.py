@@ -241,7 +241,9 @@ class FromPlanner:
             return self._sequence(sequence, name, reference)
         table = self._tables.find(reference.table)
         self._tables.need(SELECT, table)
-        row_key = self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._locking else None
+        row_key = (
+            self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._locking or self._tables.may_name_ctid else None
+        )
         marker = None
         if table.partitioning is not None:
             marker = self._ids.column(ROW_KEY, BYTEA, nullable=True)

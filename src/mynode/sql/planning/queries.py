@@ -448,7 +448,10 @@ class QueryPlanner:
 
     def _projected(self, node: plan.QueryNode, outputs: Sequence[Output]) -> plan.Project:
         columns = tuple(
-            self._ids.column(output.name, output.value.type, nullable=is_nullable(output.value)) for output in outputs
+            self._ids.column(
+                output.name, output.value.type, nullable=is_nullable(output.value), declared=output.declared
+            )
+            for output in outputs
         )
         return plan.Project(node, tuple(output.value for output in outputs), columns)
 

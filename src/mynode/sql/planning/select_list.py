@@ -16,6 +16,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.implied_names import implied_name
+from mynode.sql.binding.names import resolve_type
 from mynode.sql.binding.notes import note_columns
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import Scope
@@ -25,13 +26,20 @@ from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.tracks import HIDDEN
 from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
+from mynode.values.types import SqlType
 
 
 class Output(Frozen):
-    """One column of a select list."""
+    """One column of a select list. `cast` is the type with its modifiers, if the item is a cast."""
 
     name: str
     value: Expression
+    cast: SqlType | None = None
+
+    @property
+    def declared(self) -> SqlType | None:
+        """See `PlanColumn.declared`."""
+        return self.cast or (self.value.column.declared if isinstance(self.value, ColumnValue) else None)
 
 
 class Selection(Frozen):
@@ -59,7 +67,7 @@ class Selection(Frozen):
         """A copy with `change` applied to each expression and `change_pending` to each sub-query."""
         pending = [change_pending(each) for each in self.pending]
         return Selection(
-            [Output(output.name, change(output.value)) for output in self.outputs],
+            [replace(output, value=change(output.value)) for output in self.outputs],
             tuple(replace(key, value=change(key.value)) for key in self.keys),
             [change(value) for value in self.distinct_on],
             pending,
@@ -83,7 +91,9 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
         row = binder.row_to_take_apart(item.expression.row)
         note_columns(columns_in(row))
         return [Output(name, entry) for name, entry in all_entries(row, item.position)]
-    return [Output(item.alias or implied_name(item.expression), binder.bind(item.expression))]
+    value = binder.bind(item.expression)
+    cast = resolve_type(item.expression.type) if isinstance(item.expression, ast.Cast) else None
+    return [Output(item.alias or implied_name(item.expression), value, cast)]
 
 
 def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, clause: str = "ORDER BY") -> Expression:

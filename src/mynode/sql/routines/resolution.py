@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final, NoReturn
+from typing import Any, Final, NoReturn
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     AmbiguousFunctionError,
     DatatypeMismatchError,
@@ -36,9 +37,9 @@ from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.registry import choose, is_aggregate, is_function, resolve_function
+from mynode.sql.functions.registry import choose, is_aggregate, is_function, resolve_function, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
-from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.plan.expressions import Call, Constant, Expression
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     ANY_COMPATIBLES,
@@ -54,7 +55,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.casts import CastLevel
 from mynode.values.records import Record
-from mynode.values.types import RECORD, TEXT, UNKNOWN, Category, Row, SqlType, Value, array_of
+from mynode.values.types import RECORD, TEXT, TEXT_ARRAY, TEXTS, UNKNOWN, Category, Row, SqlType, Value, array_of
 
 _SYNTAX: Final = frozenset({"coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof"})
 _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
@@ -110,6 +111,8 @@ def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_f
         )
     arguments = [binder.bind(argument) for argument in node.arguments]
     choice = chosen(node, [argument.type for argument in arguments], catalog, "function")
+    if choice is None and node.variadic:
+        return _spread(node, arguments, calls, catalog)
     if choice is None:
         ordered = in_order(node)
         bound = arguments if ordered is node else [binder.bind(argument) for argument in ordered.arguments]
@@ -125,6 +128,32 @@ def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_f
     return call_of(choice, node, arguments, calls, catalog, in_from=in_from)
 
 
+def _spread(node: ast.FunctionCall, arguments: Sequence[Expression], calls: TypedCalls, catalog: Catalog) -> Call:
+    """`function(…, VARIADIC array)` for a built-in function. It gets the elements as its last arguments."""
+    *leading, array = arguments
+    if array.type is UNKNOWN and node.name.endswith(("_path", "_path_text")):
+        array = calls.coerced(array, TEXT_ARRAY, CastLevel.IMPLICIT, node.position)
+    if array.type.element is None:
+        raise DatatypeMismatchError("VARIADIC argument must be an array", position=node.arguments[-1].position)
+    sample = Constant(None, array.type.element.base)
+    call = calls.function(node.name, [*leading, sample], (), node.position)
+    plain = call.function
+    if not plain.variadic or call.arguments[-1].type not in (sample.type, *TEXTS):
+        raise undefined_function(node.name, [each.type for each in arguments], node.position)
+
+    def spread(*values: Any) -> Value:
+        if values[-1] is None and plain.name != "format":
+            return None
+        elements = values[-1] or ()
+        while elements and isinstance(elements[0], tuple):
+            elements = [element for part in with_pauses(elements) for element in part]
+        return None if plain.strict and None in elements else plain.implementation(*values[:-1], *elements)
+
+    parameters = (*plain.parameters_for(len(arguments))[:-1], array.type)
+    new = replace(plain, parameters=parameters, implementation=spread, inline=None, variadic=False, nullable=True)
+    return Call(catalog.derived.setdefault((_spread, plain, parameters), new), (*call.arguments[:-1], array))
+
+
 def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, kind: str) -> Choice | None:
     """The function or procedure for arguments of these types; None if the call is for a built-in function."""
     if node.schema not in (None, TEMPORARY, *catalog.schemas):
@@ -137,11 +166,6 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     built_in = _built_in(node, given) if may_be_built_in else []
     best = choose([*built_in, *candidates], given, untyped_parameter=False)
     if may_be_built_in and (not best or best[0] in built_in):
-        if node.variadic:
-            raise FeatureNotSupportedError(
-                "VARIADIC with anything but a simple ARRAY[...] is not supported for built-in functions",
-                position=node.position,
-            )
         return None
     if len(best) != 1:
         _refuse(node, given, kind, is_ambiguous=bool(best))

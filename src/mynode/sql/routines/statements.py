@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import islice
 
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, ReadOnlyTransactionError, SqlError
@@ -25,14 +26,18 @@ from mynode.sql.routines.data_types import DataType
 from mynode.sql.routines.definitions import change_routine, check_language
 from mynode.sql.routines.invocation import Instance
 from mynode.sql.routines.resolution import call_of, chosen
+from mynode.sql.routines.schema_elements import plan_schema
 from mynode.sql.routines.trigger_definitions import change_trigger
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.tokens import tokenize
 from mynode.values.records import Record
 from mynode.values.types import VOID
 
 
 def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) -> plan.Compiled:
     """The plan of an `ast.RoutineStatement`. A definition needs none: it looks up its names when it runs."""
+    if [token.value for token in islice(tokenize(text), 2)] == ["create", "schema"]:
+        return plan_schema(text)
     statement = syntax.parse_statement_text(text)
     if isinstance(statement, ast.FunctionCall):
         return _call(statement, tables, parameters)

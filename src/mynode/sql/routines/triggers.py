@@ -176,7 +176,11 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
     found: list[_Ready] = []
     for trigger in table.triggers:
         is_about_others = event == "UPDATE" and trigger.columns and slots.isdisjoint(trigger.columns)
-        if event in trigger.events and trigger.enabled in "OA" and not is_about_others:
+        if (
+            event in trigger.events
+            and trigger.enabled in ("RA" if context.is_replica() else "OA")
+            and not is_about_others
+        ):
             key = (_Ready, trigger.id, trigger.condition and session_context())
             if key not in catalog.derived:
                 catalog.derived[key] = _Ready(trigger, table, catalog)

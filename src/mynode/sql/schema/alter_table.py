@@ -14,6 +14,7 @@ from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,
     InvalidTableDefinitionError,
+    NotInPrerequisiteStateError,
     ProgramLimitExceededError,
     SqlSyntaxError,
     UndefinedColumnError,
@@ -42,7 +43,7 @@ from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.catalog.definitions import columns_in, columns_of
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
 from mynode.sql.schema.column_types import check_new_identity, converted, is_widening, refuse_viewed, with_type
-from mynode.sql.schema.constraint_names import default_name
+from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.foreign_keys import define_foreign_key, incompatible, parent_of
 from mynode.sql.schema.generated import (
@@ -88,7 +89,7 @@ def plan_alter_table(
             column = table.columns[find_column(table, change.column.name, change.column.position)]
             if column.sequence is None or column.identity is Identity.SERIAL:
                 what = f'column "{column.name}" of relation "{table.name}"'
-                raise InvalidTableDefinitionError(f"{what} is not an identity column", position=change.column.position)
+                raise NotInPrerequisiteStateError(f"{what} is not an identity column", position=change.column.position)
             return changed_sequence(tables.catalog.sequences[column.sequence.key], options, tables, "ALTER TABLE")
     planner = _Alteration(table, tables, ids)
     for alteration in statement.alterations:
@@ -198,6 +199,10 @@ class _Alteration:
                 self._drop_expression(action)
             case ast.AddConstraint():
                 self._add_constraint(action.constraint)
+            case ast.AdoptIndex():
+                self._adopt_index(action)
+            case ast.AlterConstraint():
+                self._alter_constraint(action)
             case ast.ValidateConstraint():
                 self._validate(action.constraint)
             case ast.SetColumnOption():
@@ -353,7 +358,7 @@ class _Alteration:
             self._change_column(ordinal, numbered(self._table, column, action.options, self._tables, set()))
         elif column.identity in (None, Identity.SERIAL):
             if not action.if_exists:
-                raise InvalidTableDefinitionError(f"{what} is not an identity column", position=action.column.position)
+                raise NotInPrerequisiteStateError(f"{what} is not an identity column", position=action.column.position)
             self._tables.skip(f"{what} is not an identity column")
         elif action.options is not None:
             raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
@@ -466,6 +471,44 @@ class _Alteration:
             case _:
                 assert_never(constraint)
 
+    def _adopt_index(self, action: ast.AdoptIndex) -> None:
+        """Turn a unique index into a constraint. A primary key or a deferrable constraint replaces the index."""
+        table, position = self._table, action.index.position
+        index, name = table.index(action.index.name), action.name or action.index.name
+        if index is None or not index.is_ready:
+            raise UndefinedObjectError(f'index "{action.index.name}" does not exist', position=position)
+        if index.is_constraint:
+            raise NotInPrerequisiteStateError(f'index "{index.name}" is already associated with a constraint')
+        if not index.is_unique or index.expressions or any(key.descending or key.nulls_first for key in index.columns):
+            raise WrongObjectTypeError(
+                f'index "{index.name}" cannot become a constraint',
+                detail="It must be unique, on plain columns in ascending order, and without a condition.",
+                position=position,
+            )
+        if action.is_primary or action.deferrable:
+            self._table = replace(table, indexes=tuple(each for each in table.indexes if each is not index))
+            columns = tuple(ast.Identifier(table.columns[key.ordinal].name, position) for key in index.columns)
+            unique = ast.Unique(name, columns, position, True, action.deferred, is_primary=action.is_primary)
+            self._add_constraint(unique if action.deferrable else ast.PrimaryKey(name, columns, position))
+            return
+        if name in table.constraint_names() or (name != index.name and self._is_taken(name)):
+            raise DuplicateTableError(f'relation "{name}" already exists', position=action.position)
+        adopted = replace(index, name=name, is_constraint=True)
+        self._table = replace(table, indexes=tuple(adopted if each is index else each for each in table.indexes))
+
+    def _alter_constraint(self, action: ast.AlterConstraint) -> None:
+        table, name = self._table, action.constraint.name
+        what = f'constraint "{name}" of relation "{table.name}"'
+        if name not in table.constraint_names():
+            raise UndefinedObjectError(f"{what} does not exist", position=action.constraint.position)
+        if all(key.name != name for key in table.foreign_keys):
+            raise WrongObjectTypeError(f"{what} is not a foreign key constraint", position=action.constraint.position)
+        keys = (
+            replace(key, deferrable=action.deferrable, deferred=action.deferred) if key.name == name else key
+            for key in table.foreign_keys
+        )
+        self._table = replace(table, foreign_keys=tuple(keys))
+
     def _validate(self, name: ast.Identifier) -> None:
         table = self._table
         if name.name not in table.constraint_names():
@@ -518,7 +561,8 @@ class _Alteration:
 
     def _add_primary_key(self, constraint: ast.PrimaryKey) -> None:
         ordinals = self._prepare_primary_key(constraint)
-        name = constraint.name or default_name(self._table.name, (), "pkey")
+        free = (name for name in default_names(self._table.name, (), "pkey") if not self._is_taken(name))
+        name = constraint.name or next(free)
         if self._is_taken(name):
             raise DuplicateTableError(f'relation "{name}" already exists', position=constraint.position)
         self._table = replace(self._table, primary_key=PrimaryKey(name, ordinals))

@@ -9,7 +9,7 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
     InvalidParameterValueError,
-    InvalidTableDefinitionError,
+    NotInPrerequisiteStateError,
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Column, Identity, Sequence, Table
@@ -63,11 +63,11 @@ def check_new_identity(column: Column, what: str, position: int) -> None:
     if column.type not in INTEGERS:
         raise InvalidParameterValueError("identity column type must be smallint, integer, or bigint", position=position)
     if column.identity not in (None, Identity.SERIAL):
-        raise InvalidTableDefinitionError(f"{what} is already an identity column", position=position)
+        raise NotInPrerequisiteStateError(f"{what} is already an identity column", position=position)
     if (column.identity, column.default, column.generated) != (None, None, None):
-        raise InvalidTableDefinitionError(f"{what} already has a default value", position=position)
+        raise NotInPrerequisiteStateError(f"{what} already has a default value", position=position)
     if not column.not_null:
-        raise InvalidTableDefinitionError(
+        raise NotInPrerequisiteStateError(
             f"{what} must be declared NOT NULL before identity can be added", position=position
         )
 

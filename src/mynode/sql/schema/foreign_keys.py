@@ -8,6 +8,7 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     DuplicateColumnError,
     FeatureNotSupportedError,
+    InvalidColumnReferenceError,
     InvalidForeignKeyError,
     InvalidTableDefinitionError,
     SqlSyntaxError,
@@ -78,6 +79,9 @@ def define_foreign_key(
         if not holds_the_same(left.type, right.type):
             raise incompatible(name, left, right, constraint.position)
     referenced_names = tuple(parent.columns[ordinal].name for ordinal in referenced)
+    to_set = _ordinals(table, constraint.set_columns)
+    if not set(to_set) <= set(columns):
+        raise InvalidColumnReferenceError("the columns of ON DELETE SET must be a part of the foreign key")
     actions = constraint.on_delete, constraint.on_update
     if any(table.columns[ordinal].generated is not None for ordinal in columns):
         _refuse_changes(constraint)
@@ -86,6 +90,7 @@ def define_foreign_key(
         match_full=constraint.match_full,
         deferrable=constraint.deferrable,
         deferred=constraint.deferred,
+        set_on_delete=tuple(map(columns.index, to_set)),
     )
 
 

@@ -40,7 +40,7 @@ from mynode.sql.schema.sequences import (
     with_sequences,
     without_defaults,
 )
-from mynode.sql.schema.tables import define_table, table_of_query
+from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
 from mynode.sql.schema.truncate import plan_truncate
 from mynode.sql.schema.types import alter_type, create_type, drop_type
 from mynode.sql.schema.views import create_view, drop_view, still_needed, views_to_drop
@@ -200,6 +200,7 @@ class Planner:
             statement = partitions.written_out(statement, self._tables)
         statement = like.written_out(statement, self._tables)
         table = define_table(statement, self._schema_of(statement), self._ids)
+        table = with_free_key_name(table, statement, self._tables)
         table = with_sequences(table, statement.columns, self._tables)
         table = replace(table, indexes=unique_indexes(statement, table, self._tables))
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}

@@ -10,6 +10,7 @@ from mynode.base.limits import MAX_COLUMNS
 from mynode.base.sql_errors import (
     DuplicateColumnError,
     DuplicateObjectError,
+    DuplicateTableError,
     InvalidParameterValueError,
     InvalidTableDefinitionError,
     ProgramLimitExceededError,
@@ -19,10 +20,9 @@ from mynode.base.sql_errors import (
 from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
-from mynode.sql.binding.names import domain_named, resolve_column_type
+from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
-from mynode.sql.plan.declared_types import declared_types
 from mynode.sql.plan.expressions import columns_in
 from mynode.sql.schema.constraint_names import default_name, default_names
 from mynode.sql.schema.defining import for_storing, with_stored_default
@@ -90,7 +90,7 @@ def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryN
             raise InvalidTableDefinitionError(
                 f'column "{name}" has pseudo-type {column.type}', position=statement.query.position
             )
-    types = declared_types(query)
+    types = [column.declared_type for column in query.columns]
     new_columns = tuple(
         Column(name, type_, False, slot) for slot, (name, type_) in enumerate(zip(names, types, strict=True))
     )
@@ -181,6 +181,17 @@ def _primary_key(statement: ast.CreateTable, ordinals: dict[str, int]) -> Primar
                 f'multiple primary keys for table "{statement.table.name}" are not allowed', position=second.position
             )
     return None
+
+
+def with_free_key_name(table: Table, statement: ast.CreateTable, tables: TableNames) -> Table:
+    """The new table with a name for its primary key that no other relation has. Raises `DuplicateTableError`."""
+    key = table.primary_key
+    if key is None or tables.is_taken(table.schema, table.name) or not tables.is_taken(table.schema, key.name):
+        return table
+    if any(constraint.name == key.name for constraint in statement.constraints):
+        raise DuplicateTableError(f'relation "{key.name}" already exists')
+    free = (name for name in default_names(table.name, (), "pkey") if not tables.is_taken(table.schema, name))
+    return replace(table, primary_key=replace(key, name=next(free)))
 
 
 def key_ordinals(constraint: ast.PrimaryKey | ast.Unique, ordinals: Mapping[str, int]) -> tuple[int, ...]:

@@ -37,7 +37,6 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.catalog.tables import system_table
-from mynode.sql.plan.declared_types import declared_types
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.queries import QueryPlanner
@@ -75,7 +74,7 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
     tables.needs.clear()  # Privileges on the tables are checked when the view is used, not when it is created.
     tables.needs.update(needs)
     names = _column_names(statement, query.columns)
-    columns = tuple(map(ViewColumn, names, declared_types(query)))
+    columns = tuple(map(ViewColumn, names, (column.declared_type for column in query.columns)))
     for column in columns:
         if has_rows(column.type) and not is_stored(column.type):
             raise InvalidTableDefinitionError(

@@ -65,7 +65,7 @@ _TYPES: Final = {
     **dict.fromkeys(("json", "jsonb", "xml"), "TEXT"),
     **dict.fromkeys(("enum", "set"), "TEXT, with CHECK (column IN ('a', 'b'))"),
     **dict.fromkeys(("uniqueidentifier", "guid"), "UUID"),
-    **dict.fromkeys(("bit", "logical"), "BOOLEAN"),
+    "logical": "BOOLEAN",
     **dict.fromkeys(("autoincrement", "auto_increment", "identity"), "SERIAL"),
 }
 

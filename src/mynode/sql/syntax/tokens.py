@@ -31,7 +31,6 @@ from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
-    FeatureNotSupportedError,
     InvalidTextRepresentationError,
     SqlError,
     SqlSyntaxError,
@@ -44,6 +43,7 @@ INTEGER: Final = "integer"
 DECIMAL: Final = "decimal"
 STRING: Final = "string"
 BYTES: Final = "bytes"
+BITS: Final = "bits"
 PARAMETER: Final = "parameter"
 END: Final = "end of statement"
 
@@ -103,7 +103,7 @@ _PATTERNS: Final = [
     (r"[ \t\n\r\f\v]++", _SPACE_KIND),
     (r"[,()]", _PUNCTUATION_KIND),
     (rf"{_ESCAPE_STRING}'", _ESCAPE_STRING_KIND),
-    (r"[xX]'[^']*+'", _BYTES_KIND),
+    (r"[xXbB]'[^']*+'", _BYTES_KIND),
     (r"[bBeExX]'", kinds.Error),
     (rf"[uU]&{_PLAIN_STRING}'{_UNICODE_TAIL}", _UNICODE_STRING_KIND),
     (rf'[uU]&{_QUOTED_NAME}"{_UNICODE_TAIL}', _UNICODE_NAME_KIND),
@@ -116,7 +116,7 @@ _PATTERNS: Final = [
     (
         r"\.\.|::|=>|:=|&&|&<|&>|-\|-|"
         r"<<?<?->>?>?|<<?%|%>>?|%[%#]|#=|!!|@@@|"
-        r"@>|<@|<=|>=|<>|!=|<<|->>?|>>|\|\|/|\|\||\|/|!?~~?\*?|#>>?|#-|@[?@]|[-+*/%^<>=;:.\[\]&|#@]",
+        r"@>|<@|<=|>=|<>|!=|<<=?|->>?|>>=?|\|\|/|\|\||\|/|!?~~?\*?|#>>?|#-|@[?@]|[-+*/%^<>=;:.\[\]&|#@]",
         _OPERATOR_KIND,
     ),
     (r"\?|\$[0-9]\w*+", _PARAMETER_KIND),
@@ -195,6 +195,8 @@ def _rarer_token(kind: object, text: str, found: str, position: int) -> Token:
     if kind is _UNICODE_NAME_KIND:
         name = _unicode_text(found, '"', position)
         return Token(IDENTIFIER, found, _checked_name(name, position), position)
+    if kind is _BYTES_KIND and (found[0] in "bB" or len(found) % 2 == 0):  # An odd number of digits is not bytes.
+        return Token(BITS, found, found[0] + found[2:-1], position)
     if kind is _BYTES_KIND:
         return Token(BYTES, found, _hexadecimal_digits(found[2:-1], position + 2), position)
     if kind is _DOLLAR_STRING_KIND:
@@ -321,9 +323,7 @@ def _no_token(text: str, position: int) -> SqlError:
     start = position - 1
     character = text[start]
     near = f'at or near "{_clip(text[start:])}"'
-    if character in "bB":
-        return FeatureNotSupportedError("bit strings are not supported", position=position)
-    if character in "eExXuU'":
+    if character in "bBeExXuU'":
         return UnterminatedError(f"unterminated quoted string {near}", position=position)
     if character == '"':
         return UnterminatedError(f"unterminated quoted identifier {near}", position=position)

@@ -18,12 +18,16 @@ class DefaultValues(Located):
     position: int
 
 
+PathStep: TypeAlias = ArrayPart | Identifier
+"""A subscript, or the name of a field."""
+
+
 class Assignment(Frozen):
-    """`column = value` of an UPDATE, or `column[i][j] = value` with subscripts."""
+    """`column = value` of an UPDATE, or `column[i].field = value` with a path to a part of the column."""
 
     column: Identifier
     value: Expression | Default
-    subscripts: tuple[ArrayPart, ...] = ()
+    subscripts: tuple[PathStep, ...] = ()
 
 
 class RowAssignment(Frozen):
@@ -71,6 +75,7 @@ class Insert(Located):
     Attributes:
         columns: None without a list, which means all columns in their order.
         source: VALUES, another query, or DEFAULT VALUES.
+        paths: for each of the columns, the part of it that gets the value; empty if no column has a path.
     """
 
     table: NamedTable
@@ -81,6 +86,7 @@ class Insert(Located):
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]
     position: int
+    paths: tuple[tuple[PathStep, ...], ...] = ()
 
 
 class Update(Located):

@@ -137,6 +137,8 @@ class BinaryOperator(Enum):
     BIT_OR = "|"
     BIT_XOR = "#"
     SHIFT_LEFT = "<<"
+    WITHIN_NETWORK = "<<="
+    AROUND_NETWORK = ">>="
     SHIFT_RIGHT = ">>"
     EQUAL = "="
     NOT_EQUAL = "<>"

@@ -206,6 +206,7 @@ class ForeignKey(Located):
     deferrable: bool = False
     deferred: bool = False
     not_valid: bool = False
+    set_columns: tuple[Identifier, ...] = ()
 
 
 TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey
@@ -433,6 +434,26 @@ class SetSchema(Located):
     position: int
 
 
+class AlterConstraint(Located):
+    """`ALTER CONSTRAINT constraint [[NOT] DEFERRABLE] [INITIALLY {DEFERRED | IMMEDIATE}]`."""
+
+    constraint: Identifier
+    deferrable: bool
+    deferred: bool
+    position: int
+
+
+class AdoptIndex(Located):
+    """`ADD [CONSTRAINT name] {UNIQUE | PRIMARY KEY} USING INDEX index`, with the modes of `AlterConstraint`."""
+
+    name: str | None
+    index: Identifier
+    is_primary: bool
+    deferrable: bool
+    deferred: bool
+    position: int
+
+
 class ChangeAttributes(Frozen):
     """`{ADD | DROP | ALTER} ATTRIBUTE ..., ...` or `RENAME ATTRIBUTE ...`, written like the actions on columns."""
 
@@ -478,6 +499,8 @@ TableAlteration: TypeAlias = (
     | DropExpression
     | SetType
     | AddConstraint
+    | AdoptIndex
+    | AlterConstraint
     | ValidateConstraint
     | SetColumnOption
     | DropConstraint

@@ -55,11 +55,23 @@ def parse(text: str) -> ast.Statement:
         raise SqlSyntaxError("only one statement can be executed at a time", position=cursor.token.position)
     if cursor.symbol != END:
         raise cursor.error(END)
+    if cursor.into is not None:
+        statement = _into_table(statement, *cursor.into)
     if cursor.as_of is None:
         return statement
     if not isinstance(statement, ast.Query):
         raise FeatureNotSupportedError("AS OF SYSTEM TIME is for queries only", position=cursor.as_of.position)
     return replace(statement, as_of=cursor.as_of)
+
+
+def _into_table(statement: ast.Statement, select_position: int, table: ast.TableName) -> ast.CreateTableAs:
+    """`SELECT ... INTO table` as CREATE TABLE ... AS. INTO must be in the first SELECT of the statement."""
+    first: object = statement
+    while isinstance(first, ast.Query | ast.SetOperation):
+        first = first.body if isinstance(first, ast.Query) else first.operands[0]
+    if not (isinstance(statement, ast.Query) and isinstance(first, ast.Select) and first.position == select_position):
+        raise SqlSyntaxError("SELECT ... INTO is not allowed here", position=table.position)
+    return ast.CreateTableAs(table, False, (), statement, True, statement.position)
 
 
 def parse_stored_expression(text: str) -> ast.Expression:

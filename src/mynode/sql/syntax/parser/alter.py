@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import Final
 
@@ -34,13 +35,23 @@ from mynode.sql.syntax.parser.settings import parse_alter_system, parse_defaults
 from mynode.sql.syntax.parser.tables import (
     CONSTRAINT_STARTS,
     parse_column_definition,
+    parse_constraint_modes,
     parse_identity,
     parse_identity_kind,
     parse_table_constraint,
 )
 from mynode.sql.syntax.parser.types import parse_alter_type
 from mynode.sql.syntax.parser.views import parse_view_options
-from mynode.sql.syntax.tokens import INTEGER
+from mynode.sql.syntax.tokens import END, INTEGER
+
+_NAME: Final = r'(?:\w+|"[^"]+")'
+_WITHOUT_EFFECT: Final = re.compile(
+    rf"(?:SET\s+(?:WITHOUT\s+(?:OIDS|CLUSTER)|TABLESPACE\s+pg_default|ACCESS\s+METHOD\s+heap)|CLUSTER\s+ON\s+{_NAME}"
+    rf"|REPLICA\s+IDENTITY\s+(?:DEFAULT|FULL|NOTHING|USING\s+INDEX\s+{_NAME}))\s*(?:[,;]|--|$)",
+    re.IGNORECASE,
+)
+"""Actions that concern only PostgreSQL's storage and its logical replication."""
+_USING_INDEX: Final = re.compile(rf"(?:CONSTRAINT\s+{_NAME}\s*)?(?:UNIQUE|PRIMARY\s+KEY)\s+USING\b", re.IGNORECASE)
 
 _LATER_ACTIONS: Final = (
     "cluster",
@@ -181,10 +192,18 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
         name = cursor.name("a constraint name")
         return [ast.ValidateConstraint(ast.Identifier(name.value, name.position), position)]
     if cursor.accept("ADD"):
+        if cursor.continues_with(_USING_INDEX):
+            return [_parse_using_index(cursor, position)]
         return [_parse_add(cursor, table, position)]
     if cursor.accept("DROP"):
         return [_parse_drop(cursor, position)]
+    if cursor.continues_with(_WITHOUT_EFFECT):
+        while cursor.symbol not in (",", ";", END):
+            cursor.advance()
+        return []
     if cursor.accept("ALTER"):
+        if cursor.accept("CONSTRAINT"):
+            return [ast.AlterConstraint(parse_column(cursor), *parse_constraint_modes(cursor), position)]
         cursor.accept("COLUMN")
         return [_parse_alter_column(cursor, position)]
     if cursor.token.value in ("inherit", "no"):
@@ -202,6 +221,14 @@ def _parse_add(cursor: Cursor, table: ast.TableName, position: int) -> ast.AddCo
     constraints: list[ast.TableConstraint] = []
     column = parse_column_definition(cursor, table, constraints)
     return ast.AddColumn(column, tuple(constraints), if_not_exists, position)
+
+
+def _parse_using_index(cursor: Cursor, position: int) -> ast.AdoptIndex:
+    name = cursor.name("a constraint name").value if cursor.accept("CONSTRAINT") else None
+    is_primary = not cursor.accept("UNIQUE") and cursor.accept_words("PRIMARY", "KEY")
+    cursor.expect("USING")
+    cursor.expect("INDEX")
+    return ast.AdoptIndex(name, parse_column(cursor), is_primary, *parse_constraint_modes(cursor), position)
 
 
 def _parse_drop(cursor: Cursor, position: int) -> ast.DropColumn | ast.DropConstraint:

@@ -238,7 +238,12 @@ def _position(cursor: Cursor) -> _Call:
 
 def _substring(cursor: Cursor) -> _Call:
     """`substring(text [FROM start] [FOR count])` is `substring(text, start, count)`."""
-    text = cursor.expression_parser(cursor)
+    text = cursor.expression_parser(cursor, powers.RANGE)
+    if cursor.symbol == "SIMILAR" and cursor.following.symbol != "TO":
+        cursor.advance()
+        pattern = cursor.expression_parser(cursor)
+        cursor.expect("ESCAPE")
+        return "substring", (text, pattern, cursor.expression_parser(cursor))
     if cursor.symbol not in ("FROM", "FOR"):
         return "substring", _rest_of_arguments(cursor, text)
     return "substring", (text, *_from_and_for(cursor))

@@ -68,6 +68,7 @@ class Cursor:
         depth: levels open around the current token: one for each expression, several for each query.
         height: the height of the tallest tree parsed since the innermost open level began.
         as_of: the value of AS OF SYSTEM TIME, if the statement had one so far.
+        into: the position of the SELECT that has an INTO, and the table after INTO.
         query_parser, expression_parser: queries contain expressions, and expressions contain queries. Modules get the
             parser of the other kind from here, because they cannot import each other.
     """
@@ -85,6 +86,7 @@ class Cursor:
         "expression_parser",
         "following",
         "height",
+        "into",
         "query_parser",
         "symbol",
         "token",
@@ -104,6 +106,7 @@ class Cursor:
         self.query_parser = query_parser
         self.expression_parser = expression_parser
         self.as_of: ast.IntegerLiteral | ast.StringLiteral | None = None
+        self.into: tuple[int, ast.TableName] | None = None
         self.depth = 0
         self.height = 0
 

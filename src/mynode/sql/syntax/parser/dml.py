@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from mynode.base.limits import MAX_NESTING
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.arrays import parse_subscripts
@@ -21,15 +22,19 @@ def parse_insert(cursor: Cursor) -> ast.Insert:
     cursor.expect("INTO")
     name = parse_table(cursor)
     alias = cursor.name("an alias").value if cursor.accept("AS") else None
-    columns = None
+    targets: list[tuple[ast.Identifier, tuple[ast.PathStep, ...]]] = []
     if cursor.symbol == "(" and cursor.following.symbol not in QUERY_STARTS - {"VALUES"}:
-        columns = parse_columns(cursor)
+        while cursor.accept("," if targets else "("):
+            targets.append(_parse_target(cursor))
+        cursor.expect(")")
+    columns = tuple(column for column, _ in targets) or None
+    paths = tuple(path for _, path in targets) if any(path for _, path in targets) else ()
     overriding = parse_overriding(cursor) if cursor.accept("OVERRIDING") else None
     source = _parse_insert_source(cursor)
     conflict_position = cursor.token.position
     on_conflict = _parse_on_conflict(cursor, conflict_position) if cursor.accept_words("ON", "CONFLICT") else None
     table = ast.NamedTable(name, alias, (), name.position)
-    return ast.Insert(table, columns, overriding, source, on_conflict, _parse_returning(cursor), (), position)
+    return ast.Insert(table, columns, overriding, source, on_conflict, _parse_returning(cursor), (), position, paths)
 
 
 def parse_overriding(cursor: Cursor) -> ast.Overriding:
@@ -136,14 +141,23 @@ def _parse_assignments(cursor: Cursor) -> list[ast.Assignment | ast.RowAssignmen
 
 
 def _parse_assignment(cursor: Cursor) -> ast.Assignment:
-    column = parse_column(cursor)
-    if cursor.symbol == ".":
-        raise cursor.error("=", hint="Write the column name without the table name.")
-    subscripts: tuple[ast.ArrayPart, ...] = ()
-    if cursor.symbol == "[":
-        subscripts = parse_subscripts(cursor, ast.ColumnReference(None, column.name, column.position)).parts
+    column, path = _parse_target(cursor)
     cursor.expect("=")
-    return ast.Assignment(column, _parse_value(cursor), subscripts)
+    return ast.Assignment(column, _parse_value(cursor), path)
+
+
+def _parse_target(cursor: Cursor) -> tuple[ast.Identifier, tuple[ast.PathStep, ...]]:
+    """`column`, and after it any subscripts and `.field`s."""
+    column, path = parse_column(cursor), list[ast.PathStep]()
+    while cursor.symbol in (".", "["):
+        if len(path) > MAX_NESTING:
+            raise cursor.too_complex()
+        if cursor.accept("."):
+            field = cursor.word("a field name")
+            path.append(ast.Identifier(field.value, field.position))
+        else:
+            path += parse_subscripts(cursor, ast.ColumnReference(None, column.name, column.position)).parts
+    return column, tuple(path)
 
 
 def _parse_value(cursor: Cursor) -> ast.Expression | ast.Default:

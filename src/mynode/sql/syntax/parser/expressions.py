@@ -32,6 +32,7 @@ from mynode.sql.syntax.parser.calls import function_call, parse_bare_call, parse
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.literals import (
     integer_literal,
+    parse_bits,
     parse_boolean,
     parse_bytes,
     parse_decimal,
@@ -41,7 +42,7 @@ from mynode.sql.syntax.parser.literals import (
     parse_string,
 )
 from mynode.sql.syntax.parser.names import parse_collation, parse_type
-from mynode.sql.syntax.tokens import BYTES, DECIMAL, IDENTIFIER, INTEGER, PARAMETER, STRING
+from mynode.sql.syntax.tokens import BITS, BYTES, DECIMAL, IDENTIFIER, INTEGER, PARAMETER, STRING
 
 QUERY_TAILS: Final = frozenset({"EXCEPT", "INTERSECT", "UNION", "ORDER", "LIMIT", "OFFSET", "FETCH", "FOR"})
 """The words that can continue a query after its SELECT or VALUES."""
@@ -160,9 +161,15 @@ def _parenthesis(cursor: Cursor) -> ast.Expression:
     if cursor.symbol == ",":
         return ast.RowValue(_rest_of_row(cursor, inner), position)
     cursor.expect(")")
-    if cursor.accept("."):
-        return ast.Field(inner, None if cursor.accept("*") else cursor.word("a column name").value, position)
-    return inner
+    return _with_fields(cursor, inner, position)
+
+
+def _with_fields(cursor: Cursor, row: ast.Expression, position: int) -> ast.Expression:
+    """`[.name ...] [.*]` after an expression in parentheses, or after a subscript."""
+    while not (isinstance(row, ast.Field) and row.name is None) and cursor.accept("."):
+        row = ast.Field(row, None if cursor.accept("*") else cursor.word("a column name").value, position)
+        cursor.grow()
+    return row
 
 
 def _rest_of_row(cursor: Cursor, first: ast.Expression) -> tuple[ast.Expression, ...]:
@@ -289,6 +296,7 @@ _PREFIXES: Final[dict[str, _Prefix]] = {
     DECIMAL: parse_decimal,
     STRING: parse_string,
     BYTES: parse_bytes,
+    BITS: parse_bits,
     PARAMETER: parse_parameter,
     "INTERVAL": parse_interval,
     "NULL": parse_null,
@@ -527,7 +535,7 @@ def _collate(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 
 
 def _subscript(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    return parse_subscripts(cursor, left)
+    return _with_fields(cursor, parse_subscripts(cursor, left), left.position)
 
 
 _UNCHAINABLE: Final = (ast.Binary, ast.IsDistinct, ast.Between, ast.Like, ast.SimilarTo)
@@ -566,6 +574,8 @@ _INFIXES: Final[dict[str, _Infix]] = {
             ast.BinaryOperator.BIT_OR,
             ast.BinaryOperator.BIT_XOR,
             ast.BinaryOperator.SHIFT_LEFT,
+            ast.BinaryOperator.WITHIN_NETWORK,
+            ast.BinaryOperator.AROUND_NETWORK,
             ast.BinaryOperator.SHIFT_RIGHT,
             ast.BinaryOperator.MATCHES,
             ast.BinaryOperator.MATCHES_ANY_CASE,

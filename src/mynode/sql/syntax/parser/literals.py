@@ -45,6 +45,13 @@ def parse_bytes(cursor: Cursor) -> ast.Expression:
     return ast.BytesLiteral(bytes.fromhex(token.value), token.position)
 
 
+def parse_bits(cursor: Cursor) -> ast.Expression:
+    """A bit string, such as `B'101'`."""
+    token = cursor.advance()
+    text = ast.StringLiteral(token.value, token.position)
+    return ast.Cast(text, ast.TypeName('"bit"', (), token.position), token.position)
+
+
 def parse_null(cursor: Cursor) -> ast.Expression:
     """`NULL`."""
     return ast.NullLiteral(cursor.advance().position)

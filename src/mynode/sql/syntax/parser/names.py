@@ -20,7 +20,9 @@ from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
 
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
-_SECOND_WORDS: Final = frozenset({("double", "PRECISION"), ("character", "VARYING"), ("char", "VARYING")})
+_SECOND_WORDS: Final = frozenset(
+    {("double", "PRECISION"), ("character", "VARYING"), ("char", "VARYING"), ("bit", "VARYING")}
+)
 TIMES: Final = frozenset({"time", "timestamp"})
 TYPE_SCHEMAS: Final = frozenset({"pg_catalog", "information_schema"})
 """The schemas that a type or function can have in its name."""
@@ -161,7 +163,7 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
     if cursor.symbol not in _TYPE_NAMES:
         raise cursor.error("a type")
     token = cursor.advance()
-    name = '"char"' if token.text == '"char"' else token.value  # "char" and char are different types
+    name = token.text if token.text in ('"char"', '"bit"') else token.value  # Without quotes, they have a length.
     if (name, cursor.symbol) in _SECOND_WORDS:
         name += f" {cursor.advance().value}"
     if cursor.symbol == "(" and cursor.following.symbol != INTEGER and hint_for_type(name) is not None:
@@ -223,7 +225,8 @@ def parse_type_arguments(cursor: Cursor) -> tuple[int, ...]:
 
 
 def _type_argument(cursor: Cursor) -> int:
+    sign = -1 if cursor.symbol == "-" and cursor.advance() else 1
     token = cursor.expect(INTEGER)
     if len(token.value) > _MAX_ARGUMENT_DIGITS:
         raise SqlSyntaxError("type modifier is too large", position=token.position)
-    return int(token.value)
+    return sign * int(token.value)

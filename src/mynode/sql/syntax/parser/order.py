@@ -18,7 +18,10 @@ def _parse_order_item(cursor: Cursor) -> ast.OrderItem:
     position = cursor.token.position
     expression = cursor.expression_parser(cursor)
     if cursor.symbol == "USING":
-        raise cursor.unsupported("ORDER BY ... USING is")
+        cursor.advance()
+        if cursor.symbol not in ("<", ">"):
+            raise cursor.unsupported("ORDER BY ... USING with operators other than < and > is")
+        return ast.OrderItem(expression, cursor.advance().symbol == ">", parse_direction(cursor)[1], position)
     return ast.OrderItem(expression, *parse_direction(cursor), position)
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
-from mynode.relation.names import qualified
+from mynode.relation.names import TEMPORARY, qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import BARE_ALIASES
 from mynode.sql.syntax.parser.calls import parse_qualified_column
@@ -293,7 +293,7 @@ def _parse_select(cursor: Cursor) -> ast.Select:
     distinct_on = _parse_distinct_on(cursor) if distinct and cursor.accept("ON") else ()
     items = () if cursor.symbol in _AFTER_NO_COLUMNS and not distinct else parse_select_list(cursor)
     if cursor.symbol == "INTO":
-        raise cursor.unsupported("SELECT INTO is")
+        _parse_into(cursor, position)
     sources = parse_sources(cursor) if cursor.accept("FROM") else ()
     if cursor.symbol == "AS":
         _parse_as_of(cursor)
@@ -312,9 +312,36 @@ def _parse_select(cursor: Cursor) -> ast.Select:
 
 
 _AFTER_NO_COLUMNS: Final = frozenset(
-    {"FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT", "OFFSET", ")", ";", END}
+    {
+        "FROM",
+        "WHERE",
+        "GROUP",
+        "HAVING",
+        "WINDOW",
+        "ORDER",
+        "LIMIT",
+        "OFFSET",
+        "UNION",
+        "INTERSECT",
+        "EXCEPT",
+        ")",
+        ";",
+        END,
+    }
 )
 """What can follow a SELECT without columns, as in `EXISTS (SELECT FROM account)`."""
+
+
+def _parse_into(cursor: Cursor, select_position: int) -> None:
+    """`INTO [TEMPORARY | UNLOGGED] [TABLE] table`, which turns the whole statement into CREATE TABLE ... AS."""
+    if cursor.into is not None:
+        raise SqlSyntaxError("SELECT ... INTO is not allowed here", position=cursor.token.position)
+    cursor.advance()
+    has_kind = cursor.following.symbol == "TABLE" or cursor.following.symbol == IDENTIFIER
+    is_temporary = has_kind and cursor.expect_word("TEMP", "TEMPORARY", "UNLOGGED") != "UNLOGGED"
+    cursor.accept("TABLE")
+    table = parse_table(cursor)
+    cursor.into = select_position, replace(table, schema=table.schema or TEMPORARY) if is_temporary else table
 
 
 def _parse_distinct_on(cursor: Cursor) -> tuple[ast.Expression, ...]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_cascade
+from mynode.sql.syntax.parser.refused import AboutRoutines
 from mynode.sql.syntax.parser.roles import at_owner, parse_owner, parse_role
-from mynode.sql.syntax.tokens import END
 
 
 def parse_create_schema(cursor: Cursor, position: int) -> ast.CreateSchema:
@@ -18,8 +18,8 @@ def parse_create_schema(cursor: Cursor, position: int) -> ast.CreateSchema:
     if_not_exists = cursor.accept_words("IF", "NOT", "EXISTS")
     name = None if cursor.symbol == "AUTHORIZATION" else _parse_name(cursor)
     owner = parse_role(cursor) if cursor.accept("AUTHORIZATION") else None
-    if cursor.symbol not in (";", END):
-        raise cursor.unsupported("objects within CREATE SCHEMA are")
+    if cursor.symbol in ("CREATE", "GRANT"):
+        raise AboutRoutines
     return ast.CreateSchema(name or owner or _parse_name(cursor), if_not_exists, owner, position)
 
 

@@ -26,7 +26,7 @@ from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.resets import parse_discard
 from mynode.sql.syntax.parser.roles import parse_grant, parse_reassign
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
-from mynode.sql.syntax.tokens import END
+from mynode.sql.syntax.tokens import END, STRING
 
 
 def parse_statement(cursor: Cursor) -> ast.Statement:
@@ -154,6 +154,8 @@ def _parse_data_statement(cursor: Cursor) -> ast.DataStatement:
 def _parse_prepare(cursor: Cursor) -> ast.Prepare:
     """`PREPARE name [(type, ...)] AS statement`."""
     position = cursor.advance().position
+    if cursor.symbol == "TRANSACTION" and cursor.following.symbol == STRING:
+        raise cursor.unsupported("PREPARE TRANSACTION is", "Commit the transaction in one step.")
     name = cursor.name("a statement name").value
     types: list[ast.TypeName] = []
     if cursor.accept("("):

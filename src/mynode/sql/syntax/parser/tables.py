@@ -78,6 +78,9 @@ def parse_create_table(
         cursor.advance()
     on_commit = _parse_on_commit(cursor, table)
     refuse(cursor)
+    if cursor.token.value == "tablespace" and cursor.following.value == "pg_default":
+        cursor.advance()
+        cursor.advance()
     unsupported = _LATER_OPTIONS.get(cursor.token.value.upper())
     if unsupported is not None:
         raise cursor.unsupported(unsupported)
@@ -196,7 +199,9 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
     elif cursor.accept("UNIQUE"):
         nulls_are_equal = parse_nulls(cursor)
         columns, included = parse_columns(cursor), parse_included(cursor)
-        constraint = ast.Unique(name, columns, position, *_parse_modes(cursor), nulls_are_equal, included=included)
+        constraint = ast.Unique(
+            name, columns, position, *parse_constraint_modes(cursor), nulls_are_equal, included=included
+        )
     elif cursor.accept("CHECK"):
         constraint = ast.Check(name, _parse_condition(cursor), None, position)
     elif cursor.accept_words("FOREIGN", "KEY"):
@@ -225,6 +230,9 @@ def _parse_condition(cursor: Cursor) -> ast.StoredExpression:
     cursor.expect("(")
     condition = parse_stored_expression(cursor)
     cursor.expect(")")
+    if cursor.symbol == "NO" and cursor.following.value == "inherit":  # No table inherits anything.
+        cursor.advance()
+        cursor.advance()
     return condition
 
 
@@ -236,18 +244,25 @@ def _parse_reference(
     referenced = parse_columns(cursor) if cursor.symbol == "(" else ()
     match_full = cursor.accept("MATCH") and _parse_match(cursor)
     actions: dict[str, ast.ReferentialAction] = {}
+    set_columns: tuple[ast.Identifier, ...] = ()
     while cursor.accept("ON"):
         event = cursor.symbol
         if event in actions or event not in ("DELETE", "UPDATE"):
             raise cursor.error(*(word for word in ("DELETE", "UPDATE") if word not in actions))
         cursor.advance()
         actions[event] = _parse_action(cursor)
+        if cursor.symbol == "(" and actions[event].value.startswith("SET"):
+            if event == "UPDATE":
+                raise cursor.unsupported(f"a column list with {actions[event].value} for ON UPDATE is")
+            set_columns = parse_columns(cursor)
     on_delete, on_update = (actions.get(event, ast.ReferentialAction.NO_ACTION) for event in ("DELETE", "UPDATE"))
-    modes = _parse_modes(cursor)
-    return ast.ForeignKey(name, columns, table, referenced, on_delete, on_update, match_full, position, *modes)
+    modes = parse_constraint_modes(cursor)
+    return ast.ForeignKey(
+        name, columns, table, referenced, on_delete, on_update, match_full, position, *modes, set_columns=set_columns
+    )
 
 
-def _parse_modes(cursor: Cursor) -> tuple[bool, bool]:
+def parse_constraint_modes(cursor: Cursor) -> tuple[bool, bool]:
     """`[[NOT] DEFERRABLE] [INITIALLY {DEFERRED | IMMEDIATE}]`. Returns (deferrable, deferred)."""
     deferrable: bool | None = None
     position = cursor.token.position
@@ -290,8 +305,6 @@ def _parse_action(cursor: Cursor) -> ast.ReferentialAction:
     action = ast.ReferentialAction.SET_NULL if cursor.accept("NULL") else ast.ReferentialAction.SET_DEFAULT
     if action is ast.ReferentialAction.SET_DEFAULT:
         cursor.expect("DEFAULT")
-    if cursor.symbol == "(":
-        raise cursor.unsupported(f"{action.value} with a column list is")
     return action
 
 
@@ -299,7 +312,7 @@ def _refuse_modes(cursor: Cursor) -> None:
     """Raise `FeatureNotSupportedError` for DEFERRABLE after a constraint that cannot be deferred."""
     position = cursor.token.position
     word = cursor.following.symbol if cursor.symbol == "NOT" else cursor.symbol
-    if word in ("DEFERRABLE", "INITIALLY") and any(_parse_modes(cursor)):
+    if word in ("DEFERRABLE", "INITIALLY") and any(parse_constraint_modes(cursor)):
         raise FeatureNotSupportedError(
             "only keys, UNIQUE constraints and foreign keys can be DEFERRABLE", position=position
         )
@@ -313,7 +326,7 @@ def _parse_primary_key(
     included: tuple[ast.Identifier, ...] = (),
 ) -> ast.PrimaryKey | ast.Unique:
     """The modes after a primary key."""
-    deferrable, deferred = _parse_modes(cursor)
+    deferrable, deferred = parse_constraint_modes(cursor)
     if deferrable:
         return ast.Unique(name, columns, position, deferrable, deferred, is_primary=True, included=included)
     return ast.PrimaryKey(name, columns, position, included)
@@ -383,7 +396,7 @@ def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[
         constraints.append(_parse_primary_key(cursor, name, (column.name,), position))
     elif cursor.accept("UNIQUE"):
         nulls_are_equal = parse_nulls(cursor)
-        constraints.append(ast.Unique(name, (column.name,), position, *_parse_modes(cursor), nulls_are_equal))
+        constraints.append(ast.Unique(name, (column.name,), position, *parse_constraint_modes(cursor), nulls_are_equal))
     elif cursor.accept("CHECK"):
         constraints.append(ast.Check(name, _parse_condition(cursor), column.name.name, position))
     elif cursor.accept("REFERENCES"):
