@@ -169,12 +169,6 @@ class StringLengthMismatchError(SqlError):
     sqlstate = "22026"
 
 
-class NotInPrerequisiteStateError(SqlError):
-    """The statement needs an object to be in another state."""
-
-    sqlstate = "55000"
-
-
 class EscapeCharacterError(SqlError):
     """A pattern uses its escape character wrongly."""
 

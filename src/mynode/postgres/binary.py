@@ -43,6 +43,13 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, first_number
 from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, since_midnight, with_offset
+from mynode.values.infinite_times import (
+    Infinite,
+    extreme,
+    infinite_date,
+    infinite_timestamp,
+    sign_of_extreme,
+)
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval
 from mynode.values.range_forms import between
 from mynode.values.ranges import EMPTY, Multirange, Range, united
@@ -166,7 +173,7 @@ def decode_numeric(data: bytes) -> Decimal:
 
 def encode_date(value: date) -> bytes:
     """The days since 2000."""
-    return _INT32.pack(value.toordinal() - _EPOCH)
+    return _INT32.pack(extreme(value, 32) if isinstance(value, Infinite) else value.toordinal() - _EPOCH)
 
 
 def decode_date(data: bytes) -> date:
@@ -175,17 +182,19 @@ def decode_date(data: bytes) -> date:
     try:
         return date.fromordinal(days + _EPOCH)
     except (ValueError, OverflowError):
+        if sign := sign_of_extreme(days, 32):
+            return infinite_date(sign)
         raise DatetimeOverflowError("date out of range") from None
 
 
 def encode_timestamp(value: datetime) -> bytes:
     """The microseconds since 2000."""
-    return _INT64.pack((value - _EPOCH_TIME) // _MICROSECOND)
+    return _INT64.pack(extreme(value, 64) if isinstance(value, Infinite) else (value - _EPOCH_TIME) // _MICROSECOND)
 
 
 def encode_timestamptz(value: datetime) -> bytes:
     """The microseconds since 2000 in UTC."""
-    return _INT64.pack((value - _EPOCH_UTC) // _MICROSECOND)
+    return _INT64.pack(extreme(value, 64) if isinstance(value, Infinite) else (value - _EPOCH_UTC) // _MICROSECOND)
 
 
 def decode_timestamp(data: bytes) -> datetime:
@@ -203,6 +212,8 @@ def _time_after(epoch: datetime, data: bytes) -> datetime:
     try:
         return epoch + microseconds * _MICROSECOND
     except OverflowError:
+        if sign := sign_of_extreme(microseconds, 64):
+            return infinite_timestamp(sign, epoch.tzinfo is not None)
         raise DatetimeOverflowError("timestamp out of range") from None
 
 

@@ -78,7 +78,6 @@ from mynode.relation.schema import (
 from mynode.values.casts import MOST
 from mynode.values.types import (
     BIGINT,
-    BIT,
     BPCHAR,
     FLOAT,
     INTEGER,
@@ -416,8 +415,8 @@ def _encode_type(type_: SqlType) -> str | _Fields:
         return type_.name.upper()
     name = _TYPE_NAMES.get(type_.base, type_.base.name.upper())
     if not type_.modifiers:
-        return "BPCHAR" if type_ is BPCHAR else '"BIT"' if type_ is BIT else name
-    first, space, rest = name.partition(" ")
+        return "BPCHAR" if type_ is BPCHAR else name
+    first, space, rest = name.strip('"').partition(" ")
     return f"{first}({','.join(map(str, type_.modifiers))}){space}{rest}"
 
 

@@ -40,6 +40,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from enum import IntEnum
 from functools import lru_cache, partial
+from operator import methodcaller
 from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
@@ -321,12 +322,12 @@ _CASTS: Final = (
     Cast(TIME, TIMETZ, CastLevel.IMPLICIT, in_session_zone),
     Cast(TIMETZ, TIME, CastLevel.ASSIGNMENT, without_zone),
     Cast(INTERVAL, TIME, CastLevel.ASSIGNMENT, lambda value: after_midnight(value.parts[2] * MICROSECOND)),
-    Cast(TIMESTAMP, TIME, CastLevel.ASSIGNMENT, datetime.time),
+    Cast(TIMESTAMP, TIME, CastLevel.ASSIGNMENT, methodcaller("time")),
     Cast(TIMESTAMPTZ, TIME, CastLevel.ASSIGNMENT, lambda value: to_local(value).time()),
     Cast(
         TIMESTAMPTZ, TIMETZ, CastLevel.ASSIGNMENT, lambda value: with_offset(to_local(value).time(), offset_at(value))
     ),
-    Cast(TIMESTAMP, DATE, CastLevel.ASSIGNMENT, datetime.date),
+    Cast(TIMESTAMP, DATE, CastLevel.ASSIGNMENT, methodcaller("date")),
     Cast(TIMESTAMPTZ, DATE, CastLevel.ASSIGNMENT, lambda value: to_local(value).date()),
     *(
         Cast(source, target, CastLevel.IMPLICIT, _TO_TEXTS.get(target, str))

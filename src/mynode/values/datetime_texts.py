@@ -31,6 +31,9 @@ from mynode.values.datetimes import (
     shifted,
     with_offset,
 )
+from mynode.values.infinite_times import (
+    infinite_timestamp,
+)
 from mynode.values.styles import styles
 from mynode.values.time_zones import fixed_zone, numeric_zone, offset_in, to_local, to_moment, zone_named
 
@@ -171,8 +174,8 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
         words = text.lower().strip()
         if words == "epoch":
             return EPOCH, UTC
-        if words in ("infinity", "-infinity"):
-            raise DatetimeOverflowError(f'{type_name} out of range: "{text}"', hint="Infinite times are not supported.")
+        if words in ("infinity", "-infinity") and type_name not in _TIMES_OF_DAY:
+            return infinite_timestamp(-1 if words[0] == "-" else 1, False), UTC
         words = words if len(words) <= _MOST_CHARS else ""
         local_now = None if now is None else to_local(now)
         if type_name in _TIMES_OF_DAY:

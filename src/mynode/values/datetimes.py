@@ -1,8 +1,8 @@
 """Values of DATE, TIMESTAMP and TIME, and their text form.
 
-Dates and timestamps are Python's: from year 1 to 9999 of the Gregorian calendar, with microseconds. PostgreSQL's other
-values (years BC or after 9999, and infinite times) are rejected as out of range. A timestamp with a time zone is stored
-in UTC, and shown in the session's time zone.
+Dates and timestamps are Python's: from year 1 to 9999 of the Gregorian calendar, with microseconds. Other years are
+rejected as out of range; for `infinity`, see `infinite_times`. A timestamp with a time zone is stored in UTC, and shown
+in the session's time zone.
 
 A time of day is from 00:00:00 to 23:59:59.999999, as in Python. So PostgreSQL's 24:00:00 is out of range, too.
 """
@@ -13,6 +13,10 @@ from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final
 
 from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.values.infinite_times import (
+    Infinite,
+    infinite_timestamp,
+)
 from mynode.values.time_zones import offset_at
 
 EPOCH: Final = datetime(1970, 1, 1)
@@ -102,6 +106,8 @@ def date_plus_days(value: date, days: int) -> date:
     """`value + days`. Raises `DatetimeOverflowError`."""
     try:
         return date.fromordinal(value.toordinal() + days)
+    except DatetimeOverflowError:  # It is infinite.
+        return value
     except (ValueError, OverflowError):
         raise DatetimeOverflowError("date out of range") from None
 
@@ -133,6 +139,8 @@ def rounded_to(value: datetime, digits: int) -> datetime:
 
     Ties round away from the year 2000, PostgreSQL's epoch. Raises `DatetimeOverflowError`.
     """
+    if isinstance(value, Infinite):
+        return value
     unit = 10 ** (MICROSECOND_DIGITS - digits)
     rest = value.microsecond % unit
     goes_up = 2 * rest >= unit > 1 if value.year >= 2000 else 2 * rest > unit
@@ -156,7 +164,7 @@ def format_time(value: time) -> str:
 
 def format_datetime(value: date) -> str:
     """The text form in PostgreSQL's ISO style: `2026-01-02`, `2026-01-02 03:04:05.5` or `2026-01-02 03:04:05+00`."""
-    if not isinstance(value, datetime):
+    if not isinstance(value, datetime) or isinstance(value, Infinite):
         return value.isoformat()
     if value.tzinfo is None:
         text = value.isoformat(" ")
@@ -180,4 +188,4 @@ def format_offset(offset: timedelta) -> str:
 
 def midnight(value: date) -> datetime:
     """The beginning of a day, without a time zone."""
-    return datetime.combine(value, time())
+    return infinite_timestamp(value.sign, False) if isinstance(value, Infinite) else datetime.combine(value, time())

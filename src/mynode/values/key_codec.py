@@ -44,7 +44,7 @@ A column of an index can also have a descending order, and its NULLs first or la
 
 Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
-A CITEXT is encoded as the TEXT in lower case.
+A CITEXT is encoded as the TEXT in lower case. An infinite time has only zeros or only ones after its tag.
 
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
 above all keys that begin with `prefix`. UTF-8 has the order of the code points. Keys are never decoded.
@@ -71,6 +71,10 @@ from mynode.values.datetimes import (
 )
 from mynode.values.documents import Jsonb
 from mynode.values.inet import Inet
+from mynode.values.infinite_times import (
+    Infinite,
+    extreme,
+)
 from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
 from mynode.values.numeric_keys import INVERTED, encode_numeric
 from mynode.values.ranges import Multirange, Range
@@ -146,9 +150,11 @@ def encode_value(value: Value) -> bytes:
             return _BYTEA + value.replace(b"\0", b"\0\xff") + b"\0"
         case datetime():
             tag = TIMESTAMP_TAG if value.tzinfo is None else TIMESTAMPTZ_TAG
-            return _TAGGED_WORD.pack(tag, microseconds_of(value) + INTEGER_OFFSET)
+            count = extreme(value, 64) if isinstance(value, Infinite) else microseconds_of(value)
+            return _TAGGED_WORD.pack(tag, count + INTEGER_OFFSET)
         case date():
-            return _TAGGED_DAY.pack(DATE_TAG, value.toordinal())
+            day = extreme(value, 32) + _OFFSET_32 if isinstance(value, Infinite) else value.toordinal()
+            return _TAGGED_DAY.pack(DATE_TAG, day)
         case ZonedTime():
             west = -value.offset
             moment = (since_midnight(value) + west) // MICROSECOND + INTEGER_OFFSET

@@ -23,6 +23,8 @@ An array is a msgpack array. A `regclass` or a similar value becomes its name, a
 stored on disk.
 
 Decoding checks everything, and raises `ValueError` for other data.
+
+An infinite date or timestamp is the greatest or the least signed number of its size.
 """
 
 from __future__ import annotations
@@ -55,6 +57,14 @@ from mynode.values.datetimes import (
 )
 from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet
+from mynode.values.infinite_times import (
+    InfiniteDate,
+    InfiniteTimestamp,
+    extreme,
+    infinite_date,
+    infinite_timestamp,
+    sign_of_extreme,
+)
 from mynode.values.intervals import Interval
 from mynode.values.numeric import INFINITY, MAX_SCALE, MAX_WHOLE_DIGITS, NAN, NEGATIVE_INFINITY, checked, format_numeric
 from mynode.values.range_forms import between, brackets_of
@@ -78,7 +88,9 @@ RANGE_CODE: Final = 30
 MULTIRANGE_CODE: Final = 31
 CITEXT_CODE: Final = 20
 
-EXTENSION_TYPES: Final = frozenset((Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext))
+EXTENSION_TYPES: Final = frozenset(
+    (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, InfiniteDate, InfiniteTimestamp)
+)
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
 _UUID_BYTES: Final = 16
@@ -106,6 +118,11 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             raise OverflowError("an integer of more than 64 bits")
         case Decimal():
             return msgpack.ExtType(NUMERIC_CODE, format_numeric(value).encode("ascii"))
+        case InfiniteTimestamp():
+            code = TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE
+            return msgpack.ExtType(code, _MICROSECONDS.pack(extreme(value, 64)))
+        case InfiniteDate():
+            return msgpack.ExtType(DATE_CODE, extreme(value, 32).to_bytes(4, signed=True))
         case datetime():
             if value.tzinfo is None:
                 return msgpack.ExtType(TIMESTAMP_CODE, _MICROSECONDS.pack(microseconds_of(value)))
@@ -206,5 +223,8 @@ def unpack_value(code: int, data: bytes) -> Value:
         if code == INTERVAL_CODE and len(data) == _INTERVAL.size:
             return Interval(*_INTERVAL.unpack(data))
     except (OverflowError, ValueError, DatetimeOverflowError):
+        sign = sign_of_extreme(int.from_bytes(data, signed=True), 8 * len(data))
+        if sign and code in (DATE_CODE, TIMESTAMP_CODE, TIMESTAMPTZ_CODE):
+            return infinite_date(sign) if code == DATE_CODE else infinite_timestamp(sign, code == TIMESTAMPTZ_CODE)
         raise ValueError("a time is out of range") from None
     raise ValueError(f"an extension value of code {code} is not a SQL value")

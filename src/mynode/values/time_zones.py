@@ -25,6 +25,9 @@ from typing import Final, NamedTuple
 from zoneinfo import TZPATH, ZoneInfo, available_timezones
 
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
+from mynode.values.infinite_times import (
+    Infinite,
+)
 
 _ABBREVIATIONS: Final = {
     -600: "hst taht",
@@ -235,5 +238,7 @@ def offset_in(zone: tzinfo, local: datetime) -> timedelta:
     """How far the zone is east of UTC at a local time. If this time occurs twice, or never, standard time applies."""
     if isinstance(zone, timezone):
         return zone.utcoffset(None)
+    if isinstance(local, Infinite):
+        return timedelta()
     offsets = (local.replace(tzinfo=zone, fold=fold).utcoffset() for fold in (0, 1))
     return min(offset for offset in offsets if offset is not None)

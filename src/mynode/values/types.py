@@ -72,6 +72,10 @@ from mynode.values.citext import Citext
 from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet
+from mynode.values.infinite_times import (
+    InfiniteDate,
+    InfiniteTimestamp,
+)
 from mynode.values.intervals import FIELDS, FULL_PRECISION, Interval
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
@@ -187,7 +191,7 @@ class SqlType:
 
     def __str__(self) -> str:
         """The name in messages. A CHAR of any length is a `character`."""
-        return "character" if self is BPCHAR else self.name
+        return "character" if self is BPCHAR else "bit" if self is BIT else self.name
 
     def __hash__(self) -> int:
         return hash(self.name)
@@ -237,7 +241,7 @@ UUID: Final = SqlType("uuid", 2950, 2951, 16)
 INET: Final = SqlType("inet", 869, 1041, -1, Category.NETWORK, preferred=True)
 CIDR: Final = SqlType("cidr", 650, 651, -1, Category.NETWORK)
 MACADDR: Final = SqlType("macaddr", 829, 1040, 6)
-BIT: Final = SqlType("bit", 1560, 1561, -1, Category.BITS)
+BIT: Final = SqlType('"bit"', 1560, 1561, -1, Category.BITS)
 VARBIT: Final = SqlType("bit varying", 1562, 1563, -1, Category.BITS, preferred=True)
 TID: Final = SqlType("tid", 27, 1010, 6)
 JSON: Final = SqlType("json", 114, 199)
@@ -634,7 +638,9 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     str: TEXT,
     bytes: BYTEA,
     date: DATE,
+    InfiniteDate: DATE,
     datetime: TIMESTAMP,
+    InfiniteTimestamp: TIMESTAMP,
     AwareDatetime: TIMESTAMPTZ,
     time: TIME,
     ZonedTime: TIMETZ,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, SqlSyntaxError
+from mynode.base.sql_errors import SqlError, SqlSyntaxError
 from mynode.sql.syntax.tokens import UnterminatedError, is_complete, split_statements, tokenize
 
 
@@ -113,10 +113,6 @@ def test_what_is_no_token(text: str, position: int, message: str) -> None:
     found = error(text)
     assert type(found) is SqlSyntaxError
     assert (found.message, found.position) == (message, position)
-
-
-def test_errors_of_other_classes() -> None:
-    assert isinstance(error("B'1'"), FeatureNotSupportedError)
 
 
 def test_names_are_cut_after_63_bytes() -> None:

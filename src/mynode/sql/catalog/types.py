@@ -10,7 +10,6 @@ from mynode.base.frozen import Frozen
 from mynode.sql.functions.late import schema_prefix
 from mynode.values.types import (
     ANY_ARRAY,
-    BIT,
     BPCHAR,
     BYTEA,
     CITEXT,
@@ -280,9 +279,9 @@ def format_type(oid: int, modifier: int | None) -> str:
         return f"{format_type(type_.element.oid, modifier)}[]"
     name = "character" if type_ is BPCHAR and modifier != -1 else schema_prefix(extension_of(type_)) + type_.name
     if modifier is None or modifier < 0:
-        return '"bit"' if type_ is BIT and modifier == -1 else name
+        return name if modifier == -1 else str(type_)
     if type_.category is Category.BITS:
-        return f"{name}({modifier})"
+        return f"{type_}({modifier})"
     if type_ in TEXTS:
         return f"{name}({modifier - 4})"
     if type_ is INTERVAL:

@@ -74,8 +74,8 @@ BIT_STRINGS: Final = (
     Function("octet_length", (BIT,), INTEGER, lambda bits: (len(bits) + 7) // 8),
     Function("bit_count", (BIT,), BIGINT, lambda bits: bits.count("1")),
     Function("position", (BIT, BIT), INTEGER, lambda bits, part: bits.find(part) + 1 if bits else 0),
-    Function("get_bit", (BIT, INTEGER), INTEGER, lambda bits, offset: int(bits[_checked(bits, offset)])),
-    Function("set_bit", (BIT, INTEGER, INTEGER), BIT, _set_bit),
+    Function("get_bit", (BIT, BIGINT), INTEGER, lambda bits, offset: int(bits[_checked(bits, offset)])),
+    Function("set_bit", (BIT, BIGINT, INTEGER), BIT, _set_bit),
 )
 BIT_AGGREGATES: Final = tuple(
     Aggregate(f"bit_{name}", BIT, BIT, None, partial(_folded, partial(_combined, name, each)), lambda bits: bits, True)

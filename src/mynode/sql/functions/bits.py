@@ -66,6 +66,6 @@ BITS: Final = (
     *(function for type_ in INTEGERS for function in _of_integers(type_)),
     Function("get_byte", (BYTEA, INTEGER), INTEGER, get_byte),
     Function("set_byte", (BYTEA, INTEGER, INTEGER), BYTEA, set_byte),
-    Function("get_bit", (BYTEA, BIGINT), INTEGER, get_bit),
-    Function("set_bit", (BYTEA, BIGINT, INTEGER), BYTEA, set_bit),
+    *(Function("get_bit", (BYTEA, offset), INTEGER, get_bit) for offset in (INTEGER, BIGINT)),
+    *(Function("set_bit", (BYTEA, offset, INTEGER), BYTEA, set_bit) for offset in (INTEGER, BIGINT)),
 )

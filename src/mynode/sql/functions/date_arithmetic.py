@@ -18,6 +18,9 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.intervals import justify_hours, negate
 from mynode.sql.functions.series import returning
 from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted, since_midnight
+from mynode.values.infinite_times import (
+    Infinite,
+)
 from mynode.values.interval_texts import format_interval
 from mynode.values.intervals import (
     MICROSECONDS_PER_SECOND,
@@ -35,6 +38,8 @@ def plus(value: datetime, interval: Interval) -> datetime:
     If a month has no such day, the result is its last day. For a time with a time zone, months and days are counted in
     the session's zone, so that a day can have 23 or 25 hours. Raises `DatetimeOverflowError`.
     """
+    if isinstance(value, Infinite):
+        return value
     months, days, microseconds = interval.parts
     if months:
         value = _on_calendar(value, lambda local: _months_later(local, months))
@@ -94,6 +99,8 @@ def date_bin(stride: Interval, value: datetime, origin: datetime) -> datetime:
         raise FeatureNotSupportedError("timestamps cannot be binned into intervals containing months or years")
     if stride <= timedelta():
         raise DatetimeOverflowError("stride must be greater than zero")
+    if isinstance(value, Infinite):
+        return value
     return shifted(value, -((value - origin) % timedelta(stride.days, stride.seconds, stride.microseconds)))
 
 

@@ -10,6 +10,9 @@ from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item, ordinal_suffix, template_reader
 from mynode.values.datetimes import DAYS, MONTHS, format_offset, midnight
+from mynode.values.infinite_times import (
+    Infinite,
+)
 from mynode.values.time_zones import session_zone
 from mynode.values.types import DATE, TEXT, TIMESTAMP, TIMESTAMPTZ
 
@@ -97,6 +100,8 @@ def time_to_text(value: datetime, template: str) -> str | None:
 
     A time with a zone is written in the session's zone.
     """
+    if isinstance(value, Infinite):
+        return None
     if value.tzinfo is not None:
         try:
             value = value.astimezone(session_zone())

@@ -19,6 +19,10 @@ from mynode.values.datetimes import (
     midnight,
     shifted,
 )
+from mynode.values.infinite_times import (
+    Infinite,
+    infinite_timestamp,
+)
 from mynode.values.text import shortened
 from mynode.values.time_units import unit_named
 from mynode.values.time_zones import numeric_zone, offset_at, session_zone, to_local, to_moment, zone_named
@@ -83,8 +87,19 @@ ZONE_PARTS: Final[dict[str, Callable[[int], int]]] = {
 """The time zone fields of `extract`, computed from the seconds east of UTC."""
 
 
-def extract_from_timestamp(field: str, value: datetime) -> Decimal:
+def _of_infinite(field: str, value: Infinite, type_: SqlType) -> Decimal | None:
+    """Parts that grow with time are infinite, and those that repeat are NULL."""
+    unit = unit_named(field)
+    if unit in ("millennium", "century", "decade", "year", "isoyear", "epoch", "julian"):
+        return Decimal("Infinity") * value.sign
+    is_known = unit in _DATE_PARTS or (type_ is not DATE and (unit in _TIME_PARTS or unit in ZONE_PARTS))
+    return None if is_known else refused(field, type_)
+
+
+def extract_from_timestamp(field: str, value: datetime) -> Decimal | None:
     """A part of a time, such as its hour. For a time with a zone, this is its time in the session's zone."""
+    if isinstance(value, Infinite):
+        return _of_infinite(field, value, TIMESTAMP)
     unit = unit_named(field)
     if value.tzinfo is not None and unit in ZONE_PARTS:
         return Decimal(ZONE_PARTS[unit](round(offset_at(value).total_seconds())))
@@ -107,7 +122,9 @@ def refused(field: str, type_: SqlType) -> NoReturn:
     raise (unsupported if _is_known(unit) or unit in ZONE_PARTS else unrecognized)(field, type_)
 
 
-def extract_from_date(field: str, value: date) -> Decimal:
+def extract_from_date(field: str, value: date) -> Decimal | None:
+    if isinstance(value, Infinite):
+        return _of_infinite(field, value, DATE)
     unit = unit_named(field)
     if unit in _DATE_PARTS:
         return Decimal(_DATE_PARTS[unit](value))
@@ -141,11 +158,14 @@ _FLOAT_PARTS: Final[dict[str, Callable[[datetime], float]]] = {
 """Computed with the same steps as in PostgreSQL, so that the last digits are equal."""
 
 
-def date_part(field: str, value: datetime) -> float:
-    of_float = _FLOAT_PARTS.get(unit_named(field))
+def date_part(field: str, value: datetime) -> float | None:
+    of_float = None if isinstance(value, Infinite) else _FLOAT_PARTS.get(unit_named(field))
     if of_float is not None and value.tzinfo is not None and unit_named(field) != "epoch":
         value = to_local(value)
-    return float(extract_from_timestamp(field, value)) if of_float is None else of_float(value)
+    if of_float is not None:
+        return of_float(value)
+    part = extract_from_timestamp(field, value)
+    return None if part is None else float(part)
 
 
 # --- units ----------------------------------------------------------------------------------------------------------
@@ -164,6 +184,8 @@ _DAY_STARTS: Final[dict[str, Callable[[datetime], tuple[int, int, int]]]] = {
 def truncate(field: str, value: datetime) -> datetime:
     """The beginning of the day, week or other unit that contains the time."""
     match unit_named(field):
+        case _ if isinstance(value, Infinite):
+            return value
         case "microseconds":
             return value
         case "milliseconds":
@@ -198,7 +220,7 @@ def truncate_moment(field: str, value: datetime) -> datetime:
 
 
 def _truncate_moment(field: str, value: datetime, zone: tzinfo) -> datetime:
-    if zone is UTC:
+    if zone is UTC or isinstance(value, Infinite):
         return truncate(field, value)
     local = to_local(value, zone)
     start = truncate(field, local)
@@ -237,8 +259,10 @@ def _make_in_zone(year: int, month: int, day: int, hour: int, minute: int, secon
 
 def to_timestamp(seconds: float) -> datetime:
     """The time that is this many seconds after the beginning of 1970 in UTC."""
-    if not math.isfinite(seconds):
-        raise DatetimeOverflowError("timestamp cannot be NaN" if seconds != seconds else "timestamp out of range")
+    if math.isinf(seconds):
+        return infinite_timestamp(1 if seconds > 0 else -1, True)
+    if seconds != seconds:
+        raise DatetimeOverflowError("timestamp cannot be NaN")
     if abs(seconds) > _MOST_SECONDS:
         raise DatetimeOverflowError("timestamp out of range")
     return _from_microseconds(round(seconds * _MICROSECONDS), aware=True)
@@ -266,10 +290,13 @@ DATES: Final = (
     Function("+", (INTEGER, DATE), DATE, lambda days, value: date_plus_days(value, days), is_operator=True),
     Function("-", (DATE, INTEGER), DATE, lambda value, days: date_plus_days(value, -days), is_operator=True),
     Function("-", (DATE, DATE), INTEGER, days_between, is_operator=True),
-    Function("extract", (TEXT, DATE), NUMERIC, extract_from_date),
-    *(Function("extract", (TEXT, type_), NUMERIC, extract_from_timestamp) for type_ in (TIMESTAMP, TIMESTAMPTZ)),
-    Function("date_part", (TEXT, DATE), FLOAT, lambda field, value: date_part(field, midnight(value))),
-    *(Function("date_part", (TEXT, type_), FLOAT, date_part) for type_ in (TIMESTAMP, TIMESTAMPTZ)),
+    Function("extract", (TEXT, DATE), NUMERIC, extract_from_date, nullable=True),
+    *(
+        Function("extract", (TEXT, type_), NUMERIC, extract_from_timestamp, nullable=True)
+        for type_ in (TIMESTAMP, TIMESTAMPTZ)
+    ),
+    Function("date_part", (TEXT, DATE), FLOAT, lambda field, value: date_part(field, midnight(value)), nullable=True),
+    *(Function("date_part", (TEXT, type_), FLOAT, date_part, nullable=True) for type_ in (TIMESTAMP, TIMESTAMPTZ)),
     Function("date_trunc", (TEXT, TIMESTAMP), TIMESTAMP, truncate),
     Function("date_trunc", (TEXT, TIMESTAMPTZ), TIMESTAMPTZ, truncate_moment),
     Function("date_trunc", (TEXT, TIMESTAMPTZ, TEXT), TIMESTAMPTZ, truncate_in_zone),
@@ -280,5 +307,8 @@ DATES: Final = (
     Function("to_timestamp", (FLOAT,), TIMESTAMPTZ, to_timestamp),
     Function("timezone", (TEXT, TIMESTAMP), TIMESTAMPTZ, local_to_moment),
     Function("timezone", (TEXT, TIMESTAMPTZ), TIMESTAMP, moment_to_local),
-    *(Function("isfinite", (type_,), BOOLEAN, lambda _: True) for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ)),
+    *(
+        Function("isfinite", (type_,), BOOLEAN, lambda value: not isinstance(value, Infinite))
+        for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ)
+    ),
 )

@@ -20,6 +20,9 @@ from mynode.base.sql_errors import DatetimeOverflowError, InvalidArgumentForNthV
 from mynode.sql.functions.date_arithmetic import minus, plus
 from mynode.sql.functions.numeric import add, subtract
 from mynode.values.datetimes import MICROSECOND, microseconds_of, midnight, since_midnight
+from mynode.values.infinite_times import (
+    Infinite,
+)
 from mynode.values.intervals import Interval
 from mynode.values.reals import exact
 from mynode.values.types import (
@@ -202,6 +205,8 @@ class RangeOffset(Frozen):
 
 def _moved_on_calendar(sign: int, value: date, offset: Interval) -> float:
     """The time before or after an interval, in microseconds; infinite if it is outside the calendar."""
+    if isinstance(value, Infinite):
+        return value.sign * inf
     start = value if isinstance(value, datetime) else midnight(value)
     try:
         return microseconds_of((plus if sign > 0 else minus)(start, offset).replace(tzinfo=None))

@@ -287,8 +287,6 @@ def _hexadecimal_digits(digits: str, position: int) -> str:
         raise InvalidTextRepresentationError(
             f'"{wrong.group()}" is not a valid hexadecimal digit', position=position + wrong.start()
         )
-    if len(digits) % 2:
-        raise SqlSyntaxError("X'...' needs an even number of hexadecimal digits", position=position)
     return digits
 
 
