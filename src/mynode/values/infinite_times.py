@@ -56,6 +56,7 @@ class Infinite:
         return "infinity" if self.sign > 0 else "-infinity"
 
     def isoformat(self, *_: object, **__: object) -> str:
+        """The text form, also in JSON."""
         return str(self)
 
     __repr__ = __str__
@@ -75,12 +76,15 @@ class InfiniteTimestamp(Infinite, datetime):  # type: ignore[misc]
     """An infinite TIMESTAMP, or TIMESTAMP WITH TIME ZONE; see `infinite_timestamp`."""
 
     def date(self) -> InfiniteDate:
+        """The date with the same sign."""
         return infinite_date(self.sign)
 
     def astimezone(self, tz: tzinfo | None = None) -> InfiniteTimestamp:
+        """It is the same in every time zone."""
         return infinite_timestamp(self.sign, aware=True)
 
     def replace(self, *_: object, **changes: object) -> InfiniteTimestamp:
+        """Only adding or removing the time zone changes anything."""
         return infinite_timestamp(self.sign, aware=changes.get("tzinfo", self.tzinfo) is not None)
 
     def __reduce_ex__(self, _: object) -> tuple[Any, ...]:

@@ -16,6 +16,7 @@ from typing import Final
 from mynode.base.pausing import with_pauses
 from mynode.values.arrays import elements
 from mynode.values.datetimes import microseconds_of, since_midnight
+from mynode.values.infinite_times import Infinite, extreme
 from mynode.values.intervals import Interval
 from mynode.values.key_codec import encode_value
 from mynode.values.types import CHAR_BYTE, OID, Row, SqlType, Value
@@ -51,6 +52,8 @@ def _hash(value: Value, type_: SqlType) -> int:
             return _SEED if value == 0 else _of_bytes(_NAN if value != value else struct.pack("<d", value))
         case Decimal():
             return _of_numeric(value)
+        case Infinite():
+            return _of_integer(extreme(value, 64 if isinstance(value, datetime) else 32))
         case datetime():
             return _of_integer(microseconds_of(value) - microseconds_of(_EPOCH))
         case date():
