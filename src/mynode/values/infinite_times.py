@@ -61,18 +61,22 @@ class Infinite:
 
     __repr__ = __str__
     __radd__ = __add__
-    __rsub__ = toordinal = weekday = isoweekday = isocalendar = timetuple = time = strftime = _refuse
-    year = month = day = hour = minute = second = microsecond = property(_refuse)
 
 
-class InfiniteDate(Infinite, date):  # type: ignore[misc]
+for _name in ("__rsub__", "toordinal", "weekday", "isoweekday", "isocalendar", "timetuple", "time", "strftime"):
+    setattr(Infinite, _name, _refuse)
+for _name in ("year", "month", "day", "hour", "minute", "second", "microsecond"):
+    setattr(Infinite, _name, property(_refuse))
+
+
+class InfiniteDate(Infinite, date):
     """An infinite DATE; see `infinite_date`."""
 
     def __reduce_ex__(self, _: object) -> tuple[Any, ...]:
         return infinite_date, (self.sign,)
 
 
-class InfiniteTimestamp(Infinite, datetime):  # type: ignore[misc]
+class InfiniteTimestamp(Infinite, datetime):
     """An infinite TIMESTAMP, or TIMESTAMP WITH TIME ZONE; see `infinite_timestamp`."""
 
     def date(self) -> InfiniteDate:

@@ -12,6 +12,7 @@ from mynode.base.limits import MAX_RANGE_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DataExceptionError, NumericOutOfRangeError
 from mynode.values.datetimes import date_plus_days
+from mynode.values.infinite_times import Infinite
 from mynode.values.key_codec import encode_value
 from mynode.values.portions import strip
 from mynode.values.ranges import ABOVE_ALL, AFTER, BEFORE, BELOW_ALL, EMPTY, Multirange, Range, united
@@ -53,7 +54,7 @@ _DISCRETE: Final = (INT4RANGE, INT8RANGE, DATERANGE)
 def _following(value: Value, type_: SqlType) -> Value:
     """The next value; None after no bound."""
     if isinstance(value, date):
-        return date_plus_days(value, 1)
+        return None if isinstance(value, Infinite) else date_plus_days(value, 1)
     if value == (MAX_INTEGER if type_ is INT4RANGE else MAX_BIGINT):
         raise NumericOutOfRangeError(f"{type_.subtype} out of range")
     return value + 1 if isinstance(value, int) else None

@@ -50,7 +50,7 @@ def test_there_is_no_minus_zero() -> None:
         (2, b"\0\0\0\0"),
         (2, b"\xff\xff\xff\xff"),
         (2, b"\0"),
-        (3, b"\x7f" + b"\xff" * 7),
+        (3, b"\x7e" + b"\xff" * 7),
         (4, b"\0" * 7),
         (5, b"\0" * 15),
     ],

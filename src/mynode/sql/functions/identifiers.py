@@ -12,7 +12,7 @@ from mynode.values.text import shortened
 from mynode.values.types import BOOLEAN, TEXT, TEXT_ARRAY
 
 _PART: Final = re.compile(
-    r'\s*+(?:"((?:[^"]|""){1,10000}+)"|([A-Za-z_\x80-\U0010ffff][\w$\x80-\U0010ffff]{0,10000}+))\s*+'
+    r'\s*+(?:"((?>(?:[^"]|""){1,10000}))"|([A-Za-z_\x80-\U0010ffff][\w$\x80-\U0010ffff]{0,10000}+))\s*+'
 )
 _LOWER: Final = {code: code + 32 for code in range(ord("A"), ord("Z") + 1)}
 
