@@ -91,7 +91,9 @@ class ForeignKeys:
 
     def begin(self, context: ExecutionContext) -> Consequences:
         """Start tracking the changes of a new execution."""
-        return Consequences(ForeignKeys({}, {}) if context.is_replica() else self, context)
+        return Consequences(
+            ForeignKeys({}, {}, context.unrecorded_catalog()) if context.is_replica() else self, context
+        )
 
 
 class Consequences:
