@@ -277,7 +277,9 @@ def format_type(oid: int, modifier: int | None) -> str:
         return _NO_TYPES.get(oid, "???")
     if type_.element is not None:
         return f"{format_type(type_.element.oid, modifier)}[]"
-    name = "character" if type_ is BPCHAR and modifier != -1 else schema_prefix(extension_of(type_)) + type_.name
+    if (extension := extension_of(type_)) is not None:
+        return schema_prefix(extension) + type_.name
+    name = "character" if type_ is BPCHAR and modifier != -1 else type_.name
     if modifier is None or modifier < 0:
         return name if modifier == -1 else str(type_)
     if type_.category is Category.BITS:
