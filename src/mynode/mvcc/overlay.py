@@ -135,6 +135,11 @@ def overlaid(tree: Tree, overlays: Sequence[Overlay] | None = None) -> Tree:
     return OverlaidTree(tree, overlays) if overlays else tree
 
 
+def without_overlays(tree: Tree) -> Tree:
+    """The records that are in their places, for code that walks the nodes."""
+    return tree._plain if isinstance(tree, OverlaidTree) else tree
+
+
 class OverlaidTree(Tree):
     """A tree together with its overlays. `root` and whatever returns nodes, except `leaves`, show the plain tree."""
 

@@ -127,7 +127,8 @@ class AnalyzerActor:
         rest_s = _AGAIN_AFTER_S if table.is_partitioned else self._rest_before(table_id)
         if rest_s is not None:
             started = trio.current_time()
-            if started < self._analyzed_at.get(table_id, -inf) + rest_s or not self._is_responsible():
+            rested_s = started - self._analyzed_at[table_id] if table_id in self._analyzed_at else _AGAIN_AFTER_S
+            if rested_s < rest_s or not self._is_responsible():
                 return
             self._analyzed_at[table_id] = started
             sql = f"ANALYZE (AUTOMATIC) {table.name}"
@@ -147,6 +148,8 @@ class AnalyzerActor:
 
         view = self._newest_view()
         now, statistics = changes_of(view.tree, table_id), statistics_of(view, table_id)
+        if not now.is_settled:
+            return inf
         rows = 0 if statistics is None else statistics.summary.rows
         if now.changed < _CHANGED_ROWS + rows * _CHANGED_SHARE and not _is_resized(rows, now.rows, by=8):
             return None

@@ -144,7 +144,7 @@ class TableStatistics:
 
     def describes(self, records: float) -> bool:
         """Whether the row count still holds for a table with this `Tree.estimated_count`."""
-        return is_about(records, self.summary.records)
+        return is_about(records, self.summary.records) or is_about(records, self.summary.rows)
 
     def moved(self, table: Table, other: Table) -> TableStatistics:
         """These statistics of `table`, for another table whose columns have the same names."""

@@ -9,12 +9,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import islice
 from random import Random
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import SAMPLE_BYTES, SAMPLE_LEAVES, SAMPLE_VALUES
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.mvcc.overlay import without_overlays
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, row_prefix
 from mynode.relation.records import record_decoder
 from mynode.relation.schema import Table
@@ -24,7 +26,12 @@ from mynode.values.types import Row
 
 _MOST_READ_BYTES: Final = 16 * SAMPLE_BYTES
 """No further leaf is read after this many bytes, which only a table of long values reaches."""
+_NEGLIGIBLE: Final = 0.1
+"""Rows that are in no leaf are left out, up to this share of the table. Beyond it, the whole table is read."""
 _PROBED_LEAVES: Final = 24
+
+_Span: TypeAlias = tuple[Table, bytes, bytes]
+"""A table that stores rows, and a range of its keys."""
 
 
 class Sample(Frozen):
@@ -45,30 +52,34 @@ def sample_of(transaction: Transaction, table: Table, parts: Sequence[Table]) ->
     Args:
         parts: the tables that store the rows: the table itself, or its partitions.
     """
-    random = Random(table.id)
-    leaves, all_leaves = _leaves(transaction.view.tree, parts, random)
+    view, spans = transaction.view, [(part, row_prefix(part.id), row_prefix(part.id) + ABOVE) for part in parts]
+    plain = without_overlays(view.tree)
+    stored, committed = (sum(tree.estimated_count(*span[1:]) for span in spans) for tree in (plain, view.tree))
+    # The rows of this transaction, and those of a large one that has just committed, are in no leaf yet.
+    reads_all = committed - stored + len(transaction.writes) > stored * _NEGLIGIBLE
+    source = unrecorded(transaction) if reads_all else ReadView(view.version, plain)
+    leaves, all_leaves = (spans, len(spans)) if reads_all else _leaves(plain, spans, Random(table.id))
     kept = _Blocks(most_rows=min(SAMPLE_LEAVES * FAN_OUT, SAMPLE_VALUES // max(1, len(table.columns))))
-    source, rows, read_bytes, read_leaves = unrecorded(transaction), 0, 0, 0
+    rows = read_bytes = read_leaves = 0
     for part, start, end in leaves:
         records = (record for _, record in source.scan(start, end))
-        while block := list(islice(records, FAN_OUT)):  # several, if the transaction has added rows there
+        while block := list(islice(records, FAN_OUT)):
             pause_if_due()
             rows += len(block)
             read_bytes += sum(map(len, block))
             kept.offer(part, block)
         read_leaves += 1
-        if read_bytes > _MOST_READ_BYTES:
+        if read_bytes > _MOST_READ_BYTES and not reads_all:
             break
     blocks = [_decoded(block, part, table) for part, block in kept.blocks]
     return Sample(blocks, round(rows * all_leaves / max(1, read_leaves)))
 
 
-def _leaves(tree: Tree, parts: Sequence[Table], random: Random) -> tuple[list[tuple[Table, bytes, bytes]], float]:
+def _leaves(tree: Tree, spans: Sequence[_Span], random: Random) -> tuple[list[_Span], float]:
     """The key ranges of some leaves in a random order, and the number of all leaves. Each has the same chance."""
     found = []
-    for part in parts:
-        low = row_prefix(part.id)
-        ranges, count = tree.sample_leaves(low, low + ABOVE, SAMPLE_LEAVES, random)
+    for part, low, high in spans:
+        ranges, count = tree.sample_leaves(low, high, SAMPLE_LEAVES, random)
         found.append((part, ranges, count))
     all_leaves = sum(count for _, _, count in found)
     leaves = [
@@ -114,20 +125,28 @@ class _Blocks:
 
 
 class Changes(Frozen):
-    """About how many rows a table has, and how many were inserted, updated or deleted since it was analyzed."""
+    """About how many rows a table has, and how many were inserted, updated or deleted since it was analyzed.
+
+    Attributes:
+        is_settled: False while a large transaction is still being moved into the table's leaves.
+    """
 
     rows: int
     changed: int
+    is_settled: bool
 
 
 def changes_of(tree: Tree, table_id: int) -> Changes:
     """Estimates both numbers from a few leaves."""
     low, analyzed = row_prefix(table_id), tree.get(summary_key(table_id))
     since = 0 if analyzed is None else analyzed[0]
-    ranges, leaves = tree.sample_leaves(low, low + ABOVE, _PROBED_LEAVES, Random(table_id))
+    plain = without_overlays(tree)
+    overlaid = tree.estimated_count(low, low + ABOVE) - plain.estimated_count(low, low + ABOVE)
+    ranges, leaves = plain.sample_leaves(low, low + ABOVE, _PROBED_LEAVES, Random(table_id))
     records = [
-        record for each in ranges for leaf, first, end in tree.leaves(*each) for record in leaf.records[first:end]
+        record for each in ranges for leaf, first, end in plain.leaves(*each) for record in leaf.records[first:end]
     ]
     weight = leaves / max(1, len(ranges))
     rows = sum(value is not None for _, value in records)
-    return Changes(round(rows * weight), round(sum(version > since for version, _ in records) * weight))
+    changed = sum(version > since for version, _ in records)
+    return Changes(round(rows * weight), round(changed * weight + overlaid), is_settled=not overlaid)
