@@ -117,7 +117,7 @@ class LockNotes(Struct):
         is_explicit: whether some of them cannot be derived from its reads and writes, as with FOR UPDATE.
         skips: whether it has SKIP LOCKED.
         skipped: the rows that SKIP LOCKED has left out.
-        predicates: see `Transaction.scan_for`.
+        predicates: see `Transaction.scan_for`. Exclusion constraints note them at every isolation level.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
         is_optimistic: it is the first attempt at a statement outside a transaction block, which can simply run again.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.

@@ -122,6 +122,10 @@ class Transaction:
         """The transaction through which a query looks for rows. Every other read is validated at every level."""
         if self.records_searches or not self.record_reads:
             return self
+        return self.unrecorded()
+
+    def unrecorded(self) -> Transaction:
+        """The same view, writes and notes, without a read set."""
         unrecorded = self._like(self.writes)
         unrecorded.record_reads, unrecorded.notes = False, self.notes
         return unrecorded

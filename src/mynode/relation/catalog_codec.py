@@ -32,6 +32,7 @@ have triggers (`routines`). Schemas and databases can have default_grants (creat
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
+Indexes can have operators and may_defer.
 Tables can have partitioning (strategy, keys, revision) and partition (parent, kinds, values).
 These fields are written only once all nodes know them (`base.versions`).
 """
@@ -506,6 +507,8 @@ def _encode_index(index: Index) -> _Fields:
             "primary": index.is_primary,
             "method": index.method != "btree" and index.method,
             "inverted": index.is_inverted,
+            "operators": index.operators,
+            "may_defer": index.may_defer,
             "searched_with": encode_additions(index.searched_with),
         },
         required=("id",),
@@ -530,6 +533,8 @@ def _decode_index(fields: _Fields) -> Index:
         fields.get("primary", False),
         method=fields.get("method", "btree"),
         is_inverted=fields.get("inverted", False),
+        operators=fields.get("operators", ()),
+        may_defer=fields.get("may_defer", False),
         searched_with=decode_additions(fields.get("searched_with")),
     )
 

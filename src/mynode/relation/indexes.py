@@ -17,10 +17,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import count, islice
+from typing import Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.pausing import with_pauses
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
@@ -31,6 +33,8 @@ from mynode.values.compare import exact
 from mynode.values.key_codec import column_encoder
 from mynode.values.text import format_text
 from mynode.values.types import Row, Value
+
+_interval_index: Final = LateModule("mynode.relation.interval_index", "indexes of ranges")
 
 
 class IndexEntries:
@@ -47,6 +51,14 @@ class IndexEntries:
             (ordinal, column_encoder(descending=column.descending, nulls_first=column.nulls_first))
             for ordinal, column in zip(self._columns, index.columns, strict=True)
         ]
+
+    @property
+    def table(self) -> Table:
+        """The table with the index."""
+        return self._table
+
+    def check(self, transaction: Transaction, values: Row) -> None:
+        """For a deferrable constraint: do the check that `add` has put into `Transaction.postponed`."""
 
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
         """The keys of a row's entries, of which there can be any number. Raises `ProgramLimitExceededError`."""
@@ -210,7 +222,7 @@ class _ComputedEntries(IndexEntries):
 
     def _shown(self, row: Row) -> str:
         names = index_expressions().shown(self._table, self.index)
-        return _with_values(names, [row[ordinal] for ordinal in self._columns])
+        return with_values(names, [row[ordinal] for ordinal in self._columns])
 
 
 class DeferrableEntries(IndexEntries):
@@ -220,11 +232,6 @@ class DeferrableEntries(IndexEntries):
     """
 
     __slots__ = ()
-
-    @property
-    def table(self) -> Table:
-        """The table with the constraint."""
-        return self._table
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """Add the row's entry. It is checked at once, unless the statement does that at its end."""
@@ -314,6 +321,9 @@ class _InvertedEntries(IndexEntries):
 
 def entries_of(table: Table, index: Index) -> IndexEntries:
     """Access to the entries of an index of any kind."""
+    if index.operators:
+        entries: IndexEntries = _interval_index.IntervalEntries(table, index)
+        return entries
     if index.is_inverted:
         return _InvertedEntries(table, index)
     if index.deferrable:
@@ -342,8 +352,9 @@ def _duplicate(table: Table, constraint: str, key: str) -> UniqueViolationError:
 
 def shown_columns(table: Table, columns: Sequence[int], values: Sequence[Value]) -> str:
     """Columns (ordinals) and their values for an error message: (a, b)=(1, null)."""
-    return _with_values([table.columns[ordinal].name for ordinal in columns], values)
+    return with_values([table.columns[ordinal].name for ordinal in columns], values)
 
 
-def _with_values(names: Sequence[str], values: Sequence[Value]) -> str:
+def with_values(names: Sequence[str], values: Sequence[Value]) -> str:
+    """Like `shown_columns`, for any names."""
     return f"({', '.join(names)})=({', '.join('null' if value is None else format_text(value) for value in values)})"

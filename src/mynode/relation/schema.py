@@ -167,7 +167,7 @@ class Index(Frozen):
     Attributes:
         id: with the table's id, the prefix of the entries' keys. It is never used again after the index is dropped.
         is_unique: no two rows have the same values, unless one of the values is NULL.
-        is_constraint: the index belongs to a UNIQUE constraint of the same name.
+        is_constraint: the index belongs to a UNIQUE or EXCLUDE constraint of the same name.
         is_ready: False while the index is being built; changes of rows maintain it, but no query uses it yet.
         comment, constraint_comment: as for a `PrimaryKey`.
         classes: the declared operator class of each column; empty if none has one.
@@ -180,6 +180,9 @@ class Index(Frozen):
         method: the name after USING. With `classes`, it decides which terms an inverted index has.
         searched_with: copies of the extensions and text search objects that its expressions use, so that its entries
             do not depend on the catalog.
+        operators: for an exclusion constraint or an index of ranges, the operator of each column (`interval_index`).
+            Such an index counts as inverted, because it can only be searched.
+        may_defer: the exclusion constraint is DEFERRABLE.
     """
 
     id: int
@@ -199,11 +202,18 @@ class Index(Frozen):
     method: str = "btree"
     is_inverted: bool = False
     searched_with: Additions = NO_ADDITIONS
+    operators: tuple[str, ...] = ()
+    may_defer: bool = False
 
     @property
     def deferrable(self) -> bool:
         """Whether the constraint is DEFERRABLE. Its index is not unique, because a transaction can hold duplicates."""
-        return self.is_constraint and not self.is_unique
+        return self.may_defer if self.operators else self.is_constraint and not self.is_unique
+
+    @property
+    def is_exclusion(self) -> bool:
+        """Whether it belongs to an exclusion constraint."""
+        return self.is_constraint and bool(self.operators)
 
     @property
     def expressions(self) -> tuple[str, ...]:

@@ -117,7 +117,9 @@ class IndexBuild:
         once the drop is committed.
         """
         low, run = progress(transaction, table, index), self._run
-        if not index.deferrable:  # A sorted run would not find duplicates, because their entries differ.
+        if (
+            not index.deferrable and not index.is_exclusion
+        ):  # A sorted run would not find duplicates, because their entries differ.
             if run is None or run.table != table or run.end <= low:
                 run = self._run = SortedRun(transaction.view, table, index, low)
             if run.add_batch(transaction):

@@ -336,7 +336,7 @@ def _table(
     for constraint, kind, definition in constraints:
         if kind == "f" or definition.endswith(" NOT VALID"):
             after.append(f"ALTER TABLE {name} ADD CONSTRAINT {constraint} {definition}")
-        elif kind in ("p", "u", "c"):
+        elif kind in ("p", "u", "x", "c"):
             parts.append(f"CONSTRAINT {constraint} {definition}")
     create = f"CREATE TABLE {name} (" + ",".join(f"\n    {part}" for part in parts) + "\n)"
     copied = [column for column, _, _, _, generated, _ in columns if not generated]

@@ -38,6 +38,7 @@ from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, UNSTAGED_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DeadlockError,
+    ExclusionViolationError,
     ForeignKeyViolationError,
     ProgramLimitExceededError,
     SerializationFailureError,
@@ -351,6 +352,8 @@ class Coordinator:
                 self._guards.append(needs.guard)
         elif self.transaction.record_reads:
             self.transaction.reads.add_all(self._all_reads(statement).reads)
+            if statement.notes.predicates and not has_failed:
+                self._guards.append(Guard(statement.version, ReadSet(), statement.notes.predicates))
             if newest is not None and statement.notes.is_explicit and not self.keeps_view:
                 self.move_to(newest)  # Later statements should see what the last holder of the locks has written.
 
@@ -365,7 +368,10 @@ class Coordinator:
         if self.keeps_view and not is_deleted and self._reads_hold(newest):
             trial = self.transaction.for_statement(frozenset())
             trial.see(newest)
-            if isinstance(answer := _answer(work, trial), UniqueViolationError | ForeignKeyViolationError):
+            if isinstance(
+                answer := _answer(work, trial),
+                UniqueViolationError | ExclusionViolationError | ForeignKeyViolationError,
+            ):
                 return answer
         return serialization_failure(self.level)
 
@@ -404,7 +410,7 @@ class Coordinator:
             if schema is not None:
                 self._schema_at(schema, view)
                 final.reads.add_range(CATALOG, CATALOG_END)
-            if not guards:
+            if self.level is Level.SERIALIZABLE:
                 if not Guard(self.transaction.version, self.transaction.reads).holds(view):
                     raise serialization_failure(self.level, _DEPENDENCIES)
                 final.reads.add_all(self.transaction.reads)

@@ -13,12 +13,13 @@ from mynode.base.process.imports import LateModule
 from mynode.relation.routines import Routine
 from mynode.sql.syntax import ast
 
-__all__ = ["CALLED", "extensions", "inverted", "partitions", "routines", "text_search"]
+__all__ = ["CALLED", "extensions", "inverted", "partitions", "ranges", "routines", "text_search"]
 
 if TYPE_CHECKING:
     from mynode.sql.extensions import api as extensions
     from mynode.sql.inverted import api as inverted
     from mynode.sql.partitions import api as partitions
+    from mynode.sql.ranges import api as ranges
     from mynode.sql.routines import door as routines
     from mynode.sql.text_search import api as text_search
 else:
@@ -26,6 +27,7 @@ else:
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
+    ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
     routines = LateModule("mynode.sql.routines.door", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")

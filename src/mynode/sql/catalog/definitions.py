@@ -22,6 +22,7 @@ from mynode.sql.binding.definition_text import expression_text
 from mynode.sql.binding.dependencies import Name
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.index_expressions import column_types, shown_expression, shown_keys
+from mynode.sql.binding.late import ranges
 from mynode.sql.binding.names import full_type_name, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -80,6 +81,11 @@ def index_condition(table: Table, index: Index | PrimaryKey, *, pretty: bool = F
     return shown_expression(table, index.condition, pretty=pretty)
 
 
+def is_unique(index: Index | PrimaryKey) -> bool:
+    """Whether clients see it as a unique index, as they do that of a deferrable UNIQUE constraint."""
+    return isinstance(index, PrimaryKey) or index.is_unique or (index.is_constraint and not index.is_exclusion)
+
+
 def index_definition(relation: Relation, column: int = 0, *, pretty: bool = False) -> str:
     """The CREATE INDEX statement of an index; or the text of one of its columns, by its number from 1."""
     table, index = relation.of, relation.index
@@ -88,7 +94,7 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     if column:
         keys = _keys(table, index, pretty=pretty)
         return keys[column - 1] if 0 < column <= len(keys) else ""
-    unique = "UNIQUE " if isinstance(index, PrimaryKey) or index.is_unique or index.deferrable else ""
+    unique = "UNIQUE " if is_unique(index) else ""
     name = shown(table.key) if pretty else f"{quoted(table.schema)}.{quoted(table.name)}"
     name = name if table.partitioning is None else f"ONLY {name}"
     columns = index_columns(table, index, pretty=pretty)
@@ -147,6 +153,8 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
     match constraint.of:
         case PrimaryKey() as key:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
+        case Index(is_exclusion=True) as index:
+            return ranges.exclusion_text(table, index, pretty=pretty) + _modes(index)
         case Index() as index:
             words = "PRIMARY KEY" if index.is_primary else "UNIQUE" + _nulls(index)
             included = f" INCLUDE ({_names(table, index.included)})" if index.included else ""

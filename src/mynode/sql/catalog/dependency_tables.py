@@ -101,7 +101,11 @@ def _of_columns(objects: CatalogObjects) -> Iterator[Row]:
 def _of_constraints(objects: CatalogObjects) -> Iterator[Row]:
     for oid, constraint in objects.constraints.items():
         table, of = objects.oid_of(constraint.table.key), constraint.of
-        for ordinal in constrained(of, constraint.table):
+        for ordinal in (
+            columns_of(constraint.table, of)
+            if isinstance(of, Index) and of.operators
+            else constrained(of, constraint.table)
+        ):
             yield CONSTRAINT_OID, oid, 0, CLASS_OID, table, ordinal + 1, _AUTOMATIC
         if isinstance(of, Check):
             yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(of.condition, objects))
@@ -113,6 +117,8 @@ def _of_constraints(objects: CatalogObjects) -> Iterator[Row]:
             yield CONSTRAINT_OID, oid, 0, CLASS_OID, constraint.index, 0, _NORMAL
         else:
             yield CLASS_OID, constraint.index, 0, CONSTRAINT_OID, oid, 0, _INTERNAL
+            for text in of.expressions if isinstance(of, Index) else ():
+                yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(text, objects))
 
 
 def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:

@@ -261,7 +261,7 @@ def _constraints(catalog: Catalog) -> Iterator[_Constraint]:
         if key is not None:
             yield _key(table, key.name, "PRIMARY KEY", key.columns)
         for index in table.indexes:
-            if index.is_constraint:
+            if index.is_constraint and not index.is_exclusion:
                 yield _key(
                     table,
                     index.name,

@@ -71,7 +71,7 @@ class Constraint(Frozen):
     """An object with a row in `pg_constraint`.
 
     Attributes:
-        kind: `p` for a primary key, `u` for UNIQUE, `f` for a foreign key, `c` for CHECK.
+        kind: `p` for a primary key, `u` for UNIQUE, `x` for EXCLUDE, `f` for a foreign key, `c` for CHECK.
         index: the oid of its index; for a foreign key, the unique index on the referenced columns; 0 for none.
     """
 
@@ -176,7 +176,13 @@ class CatalogObjects:
             for index in table.indexes:
                 if index.is_constraint:
                     oid = self.constraint_oid(table, index.name)
-                    yield Constraint(oid, "p" if index.is_primary else "u", table, FIRST_ID + index.id, index)
+                    yield Constraint(
+                        oid,
+                        "p" if index.is_primary else "x" if index.operators else "u",
+                        table,
+                        FIRST_ID + index.id,
+                        index,
+                    )
             for foreign in table.foreign_keys:
                 unique = self._unique_index(foreign)
                 yield Constraint(self.constraint_oid(table, foreign.name), "f", table, unique, foreign)

@@ -29,6 +29,7 @@ from mynode.sql.catalog.definitions import (
     default_of,
     index_definition,
     index_expressions,
+    is_unique,
     method_of,
     pattern_classes,
 )
@@ -171,7 +172,7 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             types, included, is_ready = column_types(table, index), index.included, index.is_ready
         yield (
             *(relation.oid, objects.oid_of(table.key), len(columns) + len(included), len(columns)),
-            isinstance(index, PrimaryKey) or index.is_unique or index.deferrable,
+            *(is_unique(index), isinstance(index, Index) and index.is_exclusion),
             *(is_key, isinstance(index, PrimaryKey) or not index.deferrable, is_ready, True, True),
             Vector(ordinal + 1 for ordinal in (*(column.ordinal for column in columns), *included)),
             Vector(facts_of(type_).collation for type_ in types),
@@ -295,8 +296,8 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_attrdef": Filling("oid adrelid adnum adbin", _defaults),
     "pg_catalog.pg_index": Filling(
-        "indexrelid indrelid indnatts indnkeyatts indisunique indisprimary indimmediate indisvalid indisready "
-        "indislive indkey indcollation indclass indoption indexprs indpred indnullsnotdistinct",
+        "indexrelid indrelid indnatts indnkeyatts indisunique indisexclusion indisprimary indimmediate indisvalid "
+        "indisready indislive indkey indcollation indclass indoption indexprs indpred indnullsnotdistinct",
         _indexes,
     ),
     "pg_catalog.pg_constraint": Filling(

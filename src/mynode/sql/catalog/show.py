@@ -48,7 +48,7 @@ def _indexes(table: Table) -> Iterator[tuple[str, str | None, str, bool]]:
         yield table.primary_key.name, "PRIMARY KEY", index_columns(table, table.primary_key), True
     for index in table.indexes:
         unique = "UNIQUE" if index.is_unique else None
-        kind = "UNIQUE CONSTRAINT" if index.is_constraint else unique
+        kind = "EXCLUDE" if index.is_exclusion else "UNIQUE CONSTRAINT" if index.is_constraint else unique
         condition = index_condition(table, index, pretty=True)
         columns = index_columns(table, index, pretty=True) + ("" if condition is None else f" WHERE {condition}")
         yield index.name, kind, columns, index.is_ready

@@ -22,7 +22,7 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ObjectInUseError, UndefinedObjectError, WrongObjectTypeError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.indexes import DeferrableEntries
+from mynode.relation.indexes import entries_of
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.routines import Trigger
@@ -120,7 +120,7 @@ class Deferral:
                 continue
             table = catalog.tables[key]
             if isinstance(constraint, Index):
-                entries = DeferrableEntries(table, constraint)
+                entries = entries_of(table, constraint)
                 for values in with_pauses(noted):
                     entries.check(transaction, values)
             else:

@@ -46,7 +46,7 @@ from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
-from mynode.values.types import SqlType, composite_type, enum_type, is_late_type
+from mynode.values.types import SqlType, composite_type, enum_type, is_late_type, range_within
 
 
 def when_settled(execute: Execute) -> Execute:
@@ -103,13 +103,15 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
             parts = node.after
         case plan.AlterTable(alteration=plan.Alteration() as after):
             parts = (*after.table.checks, *after.table.foreign_keys, *after.indexes)
-    yield from (f"the type {type_}" for type_ in _types_in(node) if is_late_type(type_))
+    yield from (f"the type {type_}" for type_ in _types_in(node) if is_late_type(type_) or range_within(type_))
     for each in parts:
         match each:
             case Index(nulls_are_equal=True):
                 yield "NULLS NOT DISTINCT"
             case Index(is_primary=True):
                 yield "a deferrable primary key"
+            case Index(operators=(_, *_)):
+                yield "an exclusion constraint or an index of ranges"
             case Index(method=method) if method != "btree":
                 yield f"an index USING {method}"
             case Check(not_valid=True) | ForeignKey(not_valid=True):

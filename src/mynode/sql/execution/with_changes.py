@@ -11,9 +11,9 @@ from typing import TypeAlias
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import UniqueViolationError
+from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.indexes import DeferrableEntries
+from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.changes import merged_twice
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
@@ -63,13 +63,13 @@ def merged(changes: Sequence[Step]) -> Execute:
 
 
 def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
-    """Checks DEFERRABLE UNIQUE constraints after the changes, which a statement completes before it returns rows."""
+    """Checks DEFERRABLE keys and exclusions after the changes, which a statement completes before it returns rows."""
     if not any(index.deferrable for rows in tables for index in rows.table.indexes):
         return execute
 
     def run(context: ExecutionContext) -> Execution:
         transaction, deferral = context.transaction, context.deferral
-        added: dict[tuple[DeferrableEntries, Row], None] = {}
+        added: dict[tuple[IndexEntries, Row], None] = {}
         transaction.postponed = added
         try:
             execution = execute(context)
@@ -81,7 +81,7 @@ def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
         for entries, values in with_pauses(added):
             try:
                 entries.check(transaction, values)
-            except UniqueViolationError:
+            except (UniqueViolationError, ExclusionViolationError):
                 if deferral is None or not deferral.is_deferred(entries.index):
                     raise
                 deferral.note(entries.table, entries.index, values)

@@ -84,6 +84,7 @@ from mynode.values.types import (
     ANY,
     ANY_ARRAY,
     BIGINT,
+    BOOLEAN,
     CITEXT,
     FLOAT,
     INTEGER,
@@ -185,7 +186,9 @@ def resolve_operator(
         )
     hint = "No operator matches the given name and argument types. You might need to add explicit type casts."
     raise UndefinedFunctionError(
-        f"operator does not exist: {operands}", position=position, hint="Use AND." if symbol == "&&" else hint
+        f"operator does not exist: {operands}",
+        position=position,
+        hint="Use AND." if symbol == "&&" and BOOLEAN in types else hint,
     )
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mynode.base.errors import OperationRefusedError
-from mynode.base.sql_errors import InvalidColumnReferenceError, UndefinedObjectError
+from mynode.base.sql_errors import InvalidColumnReferenceError, UndefinedObjectError, WrongObjectTypeError
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
 from mynode.sql.binding.names import find_column
@@ -33,6 +33,11 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
             position=clause.position,
             hint="Name a constraint that is not deferrable, or use MERGE.",
         )
+    excluding = [index.name for index in table.indexes if index.is_exclusion and index.is_ready]
+    if clause.constraint is not None and clause.constraint.name in excluding:
+        if clause.update is not None:
+            raise WrongObjectTypeError("ON CONFLICT DO UPDATE not supported with exclusion constraints")
+        return (clause.constraint.name,)
     if clause.constraint is not None:
         index = table.index(clause.constraint.name)
         if clause.constraint.name not in unique or (index is not None and not index.is_constraint):
@@ -42,7 +47,7 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
             )
         return (clause.constraint.name,)
     if not clause.columns:
-        return tuple(unique)
+        return (*unique, *excluding)
     wanted = {_value(table, column, row) for column in clause.columns}
     given = () if clause.where is None else conjuncts(bind_index_condition(clause.where.expression, table, row))
     names = tuple(
@@ -62,7 +67,9 @@ def _is_meant(index: Index, table: Table, clause: ast.OnConflict) -> bool:
     if clause.constraint is not None:
         return clause.constraint.name == index.name
     names = {column.value.name if isinstance(column.value, ast.Identifier) else None for column in clause.columns}
-    return not names or names == {table.columns[column.ordinal].name for column in index.columns}
+    return not names or (
+        not index.is_exclusion and names == {table.columns[column.ordinal].name for column in index.columns}
+    )
 
 
 def _value(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> Expression:

@@ -36,7 +36,7 @@ from mynode.relation.schema import (
     View,
 )
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions
+from mynode.sql.binding.late import partitions, ranges
 from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
@@ -130,6 +130,9 @@ class _Alteration:
         table = self._table
         rules = row_rules(table, self._ids)
         rewrite = self._rewrite() if self._rewrites else None
+        for index in table.indexes:
+            if index.is_exclusion and self._values:
+                ranges.check_operators(table, index)
         return plan.AlterTable(
             self._before,
             table.key,
@@ -466,6 +469,13 @@ class _Alteration:
                 if constraint.is_primary:
                     self._prepare_primary_key(constraint)
                 self._indexes.append(unique_index(constraint, table, self._is_taken))
+            case ast.Exclude():
+                is_new = {index.name for index in self._indexes}.__contains__
+                self._indexes.append(
+                    ranges.exclusion_index(
+                        constraint, table, self._tables, lambda name: is_new(name) or self._is_taken(name)
+                    )
+                )
             case ast.PrimaryKey():
                 self._add_primary_key(constraint)
             case _:

@@ -27,7 +27,7 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
-from mynode.sql.binding.late import extensions
+from mynode.sql.binding.late import extensions, ranges
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
@@ -55,6 +55,23 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
     table = tables.find(statement.table)
     tables.need(OWNERSHIP, table)
     is_taken = partial(tables.is_taken, table.schema)
+    draft = index_draft(statement, table, tables)
+    if statement.name is None:
+        names = default_names(table.name, column_names(table, draft), _INDEX)
+        drafts = (replace(draft, name=name) for name in names)
+        free = (draft for draft in drafts if not is_taken(draft.name) or unfinished(table, draft) is not None)
+        return plan.CreateIndex(table, next(free))
+    draft = replace(draft, name=statement.name.name)
+    if not is_taken(draft.name) or unfinished(table, draft) is not None:
+        return plan.CreateIndex(table, draft)
+    if statement.if_not_exists:
+        tables.skip(f'relation "{draft.name}" already exists', DuplicateTableError.sqlstate)
+        return plan.CreateIndex(table, None)
+    raise DuplicateTableError(f'relation "{draft.name}" already exists', position=statement.name.position)
+
+
+def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) -> Index:
+    """The index that the statement describes, without an id and a name."""
     row = ColumnIds().of_table(table, table.name)
     columns = tuple(_key_column(table, column, row) for column in statement.columns)
     included = tuple(_ordinal(table, column) for column in statement.included)
@@ -73,18 +90,7 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
     draft = with_checked_classes(table, draft, tables.catalog.additions)
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
-    if statement.name is None:
-        names = default_names(table.name, column_names(table, draft), _INDEX)
-        drafts = (replace(draft, name=name) for name in names)
-        free = (draft for draft in drafts if not is_taken(draft.name) or unfinished(table, draft) is not None)
-        return plan.CreateIndex(table, next(free))
-    draft = replace(draft, name=statement.name.name)
-    if not is_taken(draft.name) or unfinished(table, draft) is not None:
-        return plan.CreateIndex(table, draft)
-    if statement.if_not_exists:
-        tables.skip(f'relation "{draft.name}" already exists', DuplicateTableError.sqlstate)
-        return plan.CreateIndex(table, None)
-    raise DuplicateTableError(f'relation "{draft.name}" already exists', position=statement.name.position)
+    return draft
 
 
 def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> KeyColumn:
@@ -220,7 +226,7 @@ def _required(name: ast.TableName, table: Table) -> DependentObjectsError:
 
 
 def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames) -> tuple[Index, ...]:
-    """The indexes of a new table's UNIQUE constraints.
+    """The indexes of a new table's UNIQUE and EXCLUDE constraints.
 
     A constraint without a name is ignored if the primary key or another constraint has the same columns.
     """
@@ -228,10 +234,17 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
     taken = {table.name} if primary_key is None else {table.name, primary_key.name}
     said = set() if primary_key is None else {primary_key.columns}
     indexes: list[Index] = []
+
+    def is_taken(name: str) -> bool:
+        return name in taken or tables.is_taken(table.schema, name)
+
     for constraint in statement.constraints:
+        if isinstance(constraint, ast.Exclude):
+            indexes.append(ranges.exclusion_index(constraint, table, tables, is_taken))
+            taken.add(indexes[-1].name)
         if not isinstance(constraint, ast.Unique):
             continue
-        index = unique_index(constraint, table, lambda name: name in taken or tables.is_taken(table.schema, name))
+        index = unique_index(constraint, table, is_taken)
         columns = tuple(column.ordinal for column in index.columns)
         if constraint.name is not None or index.deferrable or index.nulls_are_equal or columns not in said:
             indexes.append(index)

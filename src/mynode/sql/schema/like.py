@@ -35,7 +35,7 @@ def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> T
     for like in statement.likes:
         source = _source(like, tables)
         for index in source.indexes if "indexes" in like.including else ():
-            if index.is_ready and not index.is_constraint:
+            if index.is_ready and (index.is_exclusion or not index.is_constraint):
                 table = replace(table, indexes=(*table.indexes, _copied(index, source, table, tables)))
         if "comments" in like.including:
             of_columns = {column.name: column.comment for column in source.columns}
@@ -108,7 +108,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
     if source.primary_key is not None:
         yield ast.PrimaryKey(None, named(source.primary_key.columns), like.position)
     for index in source.indexes:
-        if index.is_constraint:
+        if index.is_constraint and not index.is_exclusion:
             columns = named(column.ordinal for column in index.columns)
             modes = index.deferrable, index.deferred, index.nulls_are_equal, index.is_primary
             yield ast.Unique(None, columns, like.position, *modes, named(index.included))
@@ -120,7 +120,7 @@ def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> In
     def moved(ordinal: int) -> int:
         return ordinals[source.columns[ordinal].name]
 
-    names = default_names(table.name, column_names(source, index), "idx")
+    names = default_names(table.name, column_names(source, index), "excl" if index.is_exclusion else "idx")
     return replace(
         index,
         id=NO_ID,

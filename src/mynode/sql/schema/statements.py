@@ -202,12 +202,12 @@ class Planner:
         table = define_table(statement, self._schema_of(statement), self._ids)
         table = with_free_key_name(table, statement, self._tables)
         table = with_sequences(table, statement.columns, self._tables)
+        if statement.partition_by is not None:
+            table = partitions.with_key(table, statement.partition_by)
         table = replace(table, indexes=unique_indexes(statement, table, self._tables))
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
         keys = foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
         table = replace(table, foreign_keys=keys, on_commit=statement.on_commit)
-        if statement.partition_by is not None:
-            table = partitions.with_key(table, statement.partition_by)
         return plan.CreateTable(like.completed(table, statement, self._tables), statement.if_not_exists)
 
     def _show_columns(self, name: ast.TableName) -> plan.Select:

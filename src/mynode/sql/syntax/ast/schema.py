@@ -209,7 +209,18 @@ class ForeignKey(Located):
     set_columns: tuple[Identifier, ...] = ()
 
 
-TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey
+class Exclude(Located):
+    """`[CONSTRAINT name] EXCLUDE [USING method] (column WITH operator, ...) [INCLUDE (...)] [WHERE (...)] [modes]`."""
+
+    name: str | None
+    index: CreateIndex
+    operators: tuple[str, ...]
+    position: int
+    deferrable: bool = False
+    deferred: bool = False
+
+
+TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey | Exclude
 
 # --- tables ---------------------------------------------------------------------------------------------------------
 

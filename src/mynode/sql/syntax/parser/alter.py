@@ -33,7 +33,7 @@ from mynode.sql.syntax.parser.schemas import parse_alter_schema
 from mynode.sql.syntax.parser.sequences import parse_alter_sequence, parse_identity_options, parse_sequence_options
 from mynode.sql.syntax.parser.settings import parse_alter_system, parse_defaults
 from mynode.sql.syntax.parser.tables import (
-    CONSTRAINT_STARTS,
+    at_constraint,
     parse_column_definition,
     parse_constraint_modes,
     parse_identity,
@@ -214,7 +214,7 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
 
 
 def _parse_add(cursor: Cursor, table: ast.TableName, position: int) -> ast.AddColumn | ast.AddConstraint:
-    if cursor.symbol in CONSTRAINT_STARTS:
+    if at_constraint(cursor):
         return ast.AddConstraint(parse_table_constraint(cursor), position)
     cursor.accept("COLUMN")
     if_not_exists = cursor.accept_words("IF", "NOT", "EXISTS")

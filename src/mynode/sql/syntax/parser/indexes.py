@@ -57,6 +57,46 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     )
 
 
+def parse_exclusion(cursor: Cursor) -> tuple[ast.CreateIndex, tuple[str, ...]]:
+    """`EXCLUDE [USING name] (column WITH operator, ...) [INCLUDE (...)] [WHERE (condition)]`."""
+    position = cursor.advance().position
+    method = _parse_method(cursor) if cursor.accept("USING") else "btree"
+    columns, operators = [], []
+    while cursor.accept("," if columns else "("):
+        columns.append(_parse_index_column(cursor))
+        cursor.expect("WITH")
+        operators.append(_parse_operator(cursor))
+    cursor.expect(")" if columns else "(")
+    included, where = parse_included(cursor), None
+    if cursor.accept("WITH"):
+        skip_storage_parameters(cursor, _STORAGE_PARAMETERS)
+    if cursor.accept("WHERE"):
+        cursor.expect("(")
+        where = parse_stored_expression(cursor)
+        cursor.expect(")")
+    table = ast.TableName(None, "", position)
+    return ast.CreateIndex(None, False, False, table, tuple(columns), included, where, position, method), tuple(
+        operators
+    )
+
+
+def _parse_operator(cursor: Cursor) -> str:
+    """`symbol` or `OPERATOR(schema.symbol)`."""
+    is_named = cursor.token.value == "operator"
+    if is_named:
+        cursor.advance()
+        cursor.expect("(")
+        if cursor.following.symbol == ".":
+            cursor.word("a schema")
+            cursor.advance()
+    if cursor.symbol not in {operator.value for operator in ast.BinaryOperator}:
+        raise cursor.error("an operator")
+    symbol = cursor.advance().symbol
+    if is_named:
+        cursor.expect(")")
+    return symbol
+
+
 def _parse_method(cursor: Cursor) -> str:
     name = cursor.name("a method")
     if name.value not in _METHODS:

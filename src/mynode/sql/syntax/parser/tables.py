@@ -9,7 +9,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTableDefinit
 from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.indexes import parse_included, parse_nulls, parse_stored_expression
+from mynode.sql.syntax.parser.indexes import parse_exclusion, parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_columns,
@@ -30,6 +30,13 @@ _LATER_OPTIONS: Final = {
     "USING": "access methods are",
 }
 """Clauses of PostgreSQL after the columns that are not supported yet."""
+
+
+def at_constraint(cursor: Cursor) -> bool:
+    """Whether a constraint of a table begins here. A column can have the name `exclude`."""
+    return cursor.symbol in CONSTRAINT_STARTS or (
+        cursor.token.value == "exclude" and cursor.following.symbol in ("USING", "(")
+    )
 
 
 def in_temporary_schema(name: ast.TableName) -> ast.TableName:
@@ -106,7 +113,7 @@ def _parse_partition_of(
     parent = parse_table(cursor)
     if cursor.accept("("):
         while True:
-            if cursor.symbol in CONSTRAINT_STARTS:
+            if at_constraint(cursor):
                 constraints.append(parse_table_constraint(cursor))
             else:
                 columns.append(parse_column_definition(cursor, table, constraints, has_type=False))
@@ -160,7 +167,7 @@ def _parse_element(
     """A column, a constraint or a LIKE of the table, which is added to its list."""
     if cursor.symbol == "LIKE":
         likes.append(_parse_like(cursor, len(columns)))
-    elif cursor.symbol in CONSTRAINT_STARTS:
+    elif at_constraint(cursor):
         constraints.append(parse_table_constraint(cursor))
     else:
         columns.append(parse_column_definition(cursor, table, constraints))
@@ -208,6 +215,8 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
         columns = parse_columns(cursor)
         cursor.expect("REFERENCES")
         constraint = _parse_reference(cursor, name, columns, position)
+    elif cursor.token.value == "exclude":
+        constraint = ast.Exclude(name, *parse_exclusion(cursor), position, *parse_constraint_modes(cursor))
     else:
         raise cursor.error()
     _refuse_modes(cursor)

@@ -1,0 +1,87 @@
+"""Defines and prints exclusion constraints. Each is an index with an operator for every column."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from mynode.base.sql_errors import DuplicateTableError, FeatureNotSupportedError, WrongObjectTypeError
+from mynode.relation.index_build import unfinished
+from mynode.relation.interval_index import OPERATORS
+from mynode.relation.schema import Index, Table
+from mynode.sql.binding.index_expressions import column_names, column_types
+from mynode.sql.binding.names import TableNames
+from mynode.sql.catalog.definitions import index_columns, index_condition
+from mynode.sql.functions.registry import resolve_operator
+from mynode.sql.schema.constraint_names import default_names
+from mynode.sql.schema.indexes import index_draft
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
+from mynode.values.types import INET, SqlType
+
+
+def exclusion_index(
+    constraint: ast.Exclude, table: Table, tables: TableNames, is_taken: Callable[[str], bool]
+) -> Index:
+    """The index of the constraint. Without a name, it gets a default name. Raises `SqlError`."""
+    written, position = constraint.index, constraint.position
+    if table.partitioning is not None:
+        raise FeatureNotSupportedError(
+            "exclusion constraints are not supported on partitioned tables", position=position
+        )
+    if written.method in ("gin", "brin"):
+        raise FeatureNotSupportedError(f'access method "{written.method}" does not support exclusion constraints')
+    draft = index_draft(written, table, tables)
+    draft = replace(
+        draft,
+        operators=constraint.operators,
+        is_constraint=True,
+        is_inverted=True,
+        may_defer=constraint.deferrable,
+        deferred=constraint.deferred,
+    )
+    check_operators(table, draft)
+    names = (
+        default_names(table.name, column_names(table, draft), "excl") if constraint.name is None else [constraint.name]
+    )
+    for name in names:
+        if not is_taken(name) or unfinished(table, replace(draft, name=name)) is not None:
+            return replace(draft, name=name)
+    raise DuplicateTableError(f'relation "{constraint.name}" already exists', position=position)
+
+
+def check_operators(table: Table, index: Index) -> None:
+    """Raises an `SqlError` unless the constraint can enforce its operators on the types of its columns."""
+    for operator, type_ in zip(index.operators, column_types(table, index), strict=True):
+        _check_operator(operator, type_.base, index.method)
+
+
+def _check_operator(operator: str, type_: SqlType, method: str) -> None:
+    resolve_operator(operator, (type_, type_), 0)
+    shown = f"operator {operator}({type_},{type_})"
+    if operator not in OPERATORS:
+        raise WrongObjectTypeError(
+            f"{shown} is not commutative", detail="Only commutative operators can be used in exclusion constraints."
+        )
+    is_known = operator in ("=", "<>") or type_.subtype is not None or (operator == "&&" and type_ is INET)
+    if not is_known or (method == "btree" and operator != "="):
+        raise WrongObjectTypeError(
+            f'{shown} is not a member of an operator family of access method "{method}"',
+            hint="Write EXCLUDE USING gist." if is_known else None,
+        )
+
+
+def exclusion_text(table: Table, index: Index, *, pretty: bool) -> str:
+    """The constraint as in CREATE TABLE, without its name and its modes."""
+    singles = (
+        replace(index, columns=(column,), classes=index.classes[ordinal : ordinal + 1])
+        for ordinal, column in enumerate(index.columns)
+    )
+    columns = ", ".join(
+        f"{index_columns(table, single, pretty=pretty)} WITH {operator}"
+        for single, operator in zip(singles, index.operators, strict=True)
+    )
+    included = ", ".join(quoted(table.columns[ordinal].name) for ordinal in index.included)
+    condition = index_condition(table, index, pretty=pretty)
+    text = f"EXCLUDE USING {index.method} ({columns})" + (included and f" INCLUDE ({included})")
+    return text if condition is None else f"{text} WHERE ({condition})"

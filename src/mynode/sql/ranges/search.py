@@ -1,0 +1,58 @@
+"""Finds the conditions that an index of ranges can answer: `=` on the columns of its group, and an overlap."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping, Sequence
+from itertools import permutations
+from typing import Final
+
+from mynode.relation.interval_index import overlapping
+from mynode.relation.postings import EVERYTHING, NOTHING, Search
+from mynode.relation.schema import Index
+from mynode.sql import plan
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.plan.expressions import Call, Expression, conjunction, is_fixed
+from mynode.values.key_codec import encode_key
+from mynode.values.range_forms import between
+from mynode.values.ranges import Multirange, Range
+from mynode.values.types import Value
+
+_IMPLY_OVERLAP: Final = frozenset((("&&", 0), ("&&", 1), ("@>", 0), ("<@", 1)))
+"""Operators, each with the side of the indexed range, that need a common value. Only `@> 'empty'` is an exception."""
+
+
+def search_for_ranges(
+    index: Index, keys: Sequence[Expression], conditions: Sequence[Expression]
+) -> plan.IndexSearch | None:
+    """The search for the rows that can pass the conditions; None if the index does not help."""
+    if "&&" not in index.operators or (ranges := keys[index.operators.index("&&")]).type.subtype is None:
+        return None
+    wanted = [
+        (key, (("=", 0), ("=", 1))) for key, operator in zip(keys, index.operators, strict=True) if operator == "="
+    ]
+    found = [_compared(key, operators, conditions) for key, operators in (*wanted, (ranges, _IMPLY_OVERLAP))]
+    tests = [each for each in found if each is not None]
+    if len(tests) < len(found):
+        return None
+
+    def search(values: Iterator[Value], prefixes: Mapping[str, bytes], _: ExecutionContext) -> Search:
+        *group, value = given = [next(values) for _ in tests]
+        if None in given:
+            return NOTHING
+        near = value if isinstance(value, Range | Multirange) else between(value, value, "[]")
+        return overlapping(prefixes[index.name] + encode_key(group), near) if near.parts else EVERYTHING
+
+    calls = tuple(call for call, _ in tests)
+    return plan.IndexSearch((index.name,), conjunction(calls) or calls[0], tuple(value for _, value in tests), search)
+
+
+def _compared(
+    key: Expression, operators: Container[tuple[str, int]], conditions: Sequence[Expression]
+) -> tuple[Call, Expression] | None:
+    """The first condition with one of these operators on the key, and its other operand."""
+    for condition in conditions:
+        if isinstance(condition, Call) and condition.function.is_operator and len(condition.arguments) == 2:
+            for side, (own, other) in enumerate(permutations(condition.arguments)):
+                if (condition.function.name, side) in operators and own == key and is_fixed(other):
+                    return condition, other
+    return None
