@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Final
 
 from mynode.base.errors import ConfigError
-from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.security.access import parse_target
 from mynode.client.client import Client, open_client
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
@@ -25,7 +24,7 @@ _EMBEDDED: Final = "file:"
 def connect(
     target: str,
     *,
-    timeout: float = DEFAULT_STATEMENT_TIMEOUT_S,
+    timeout: float | None = None,
     spread: Spread = "one_node",
     max_sessions: int = DEFAULT_MAX_SESSIONS,
     database: str = FIRST_NAME,
@@ -35,7 +34,8 @@ def connect(
     Args:
         target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for
             a node in this process with its data in DIR.
-        timeout: seconds for a statement, including all attempts, if the call gives none.
+        timeout: seconds for a statement, including all attempts, if the call gives none. With None, it can take as long
+            as a node works on it.
         spread: `one_node` sends all statements to one working node; `round_robin` spreads sessions over all nodes.
         max_sessions: how many statements can run at once; others wait.
         database: the database for all statements. If it does not exist, they raise `InvalidCatalogNameError`.

@@ -129,7 +129,9 @@ async def test_a_batch_stores_no_result_that_is_too_large(autojump_clock: MockCl
     async with crowd_on(1) as crowd:
         await crowd.run(crowd.inserts(0, 1))
         sql = f"UPDATE t SET n = 1 RETURNING repeat('x', id * {MAX_STORED_RESULT_BYTES})"
-        assert [answer == "54000" for answer in await crowd.both(sql)] == [True, True]
+        for _ in range(3):  # A statement is tried in a batch once it is known.
+            assert await crowd.other.execute(sql) == [("",), ("x" * MAX_STORED_RESULT_BYTES,)]
+        assert not any(len(value) > 1_000 for _, value in crowd.cluster.nodes[1].newest_view.value.scan(b"", None))
 
 
 async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(

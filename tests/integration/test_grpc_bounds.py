@@ -17,7 +17,7 @@ from h2.connection import H2Connection
 from h2.events import DataReceived, Event, StreamReset, TrailersReceived
 
 from mynode.base.address import Address
-from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_MESSAGE_BYTES, MAX_REQUEST_FRAME_BYTES
 from mynode.rpc import http2
 from mynode.rpc.channel import GrpcTransport
 from mynode.session.api import StatementRequest
@@ -139,10 +139,10 @@ async def test_a_silent_connection_is_closed(port: Port) -> None:
 
 async def test_a_message_over_the_bound_is_refused_by_its_length(port: Port) -> None:
     async with RawClient.connect(port.address) as client:
-        await client.call("/mynode.v1.SqlService/Session", message(b"", announced=MAX_REQUEST_FRAME_BYTES + 1))
+        await client.call("/mynode.v1.SqlService/Session", message(b"", announced=MAX_MESSAGE_BYTES + 1))
         trailers = await client.trailers()
         assert trailers["grpc-status"] == str(grpc.StatusCode.RESOURCE_EXHAUSTED.value[0])
-        assert str(MAX_REQUEST_FRAME_BYTES) in trailers["grpc-message"]
+        assert str(MAX_MESSAGE_BYTES) in trailers["grpc-message"]
         assert await port.still_serves()
 
 

@@ -14,13 +14,14 @@ from h2.events import DataReceived, RequestReceived
 
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, InvariantViolation
-from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import MAX_MESSAGE_BYTES, MAX_REQUEST_FRAME_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.client.transport import Transport
 from mynode.rpc import call, operator
 from mynode.rpc.call import open_call
 from mynode.rpc.channel import GrpcTransport
 from mynode.rpc.generated.mynode.v1 import SessionFrame
+from mynode.rpc.http2 import WINDOW_BYTES
 from mynode.rpc.methods import SESSION
 from mynode.rpc.session_codec import encode_reply, pack_batches
 from mynode.session.api import Completion, StatementReply, StatementRequest, Value
@@ -78,10 +79,17 @@ async def test_closing_a_stream_closes_the_nodes_connection(side: Side) -> None:
         await stream.send([statement("ECHO")])
 
 
+async def test_a_row_may_be_longer_than_the_window_of_its_stream(side: Side) -> None:
+    stream, blob = await side.transport.connect(), bytes(range(256)) * (WINDOW_BYTES // 256 + 1)
+    await stream.send([statement("ECHO", blob)])
+    assert [list(reply.rows) for reply in await stream.receive()] == [[(blob,)]]
+    await stream.close()
+
+
 async def test_a_request_too_large_is_refused_before_it_is_sent(side: Side) -> None:
     stream = await side.transport.connect()
     with pytest.raises(ProgramLimitExceededError):
-        await stream.send([statement("ECHO", bytes(MAX_REQUEST_FRAME_BYTES))])
+        await stream.send([statement("ECHO", bytes(MAX_MESSAGE_BYTES))])
     blob = bytes(MAX_REQUEST_FRAME_BYTES // 2)
     await stream.send([statement("FAIL 42601 a", blob), statement("FAIL 42601 b", blob, sequence=2)])
     replies = [*await stream.receive()]

@@ -577,7 +577,7 @@ async def test_a_value_over_the_limit_leaves_the_connection_usable(url: str) -> 
     def work() -> object:
         with psycopg.connect(url, autocommit=True) as connection:
             with pytest.raises(psycopg.errors.ProgramLimitExceeded):
-                connection.execute("SELECT length(%b)", (bytes(17 << 20),))
+                connection.execute("SELECT length(%b)", (bytes(135 << 20),))
             return connection.execute("SELECT 1").fetchone()
 
     assert await in_thread(work) == (1,)

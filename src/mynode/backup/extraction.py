@@ -10,6 +10,7 @@ from operator import itemgetter
 from mynode.backup.format import RANGE_BYTES, End, Records, Unchanged, encode_block
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
+from mynode.base.limits import LONG_BYTES
 from mynode.mvcc.garbage import KeyRange, dead_ranges
 from mynode.mvcc.history import HISTORY_END, history_key
 from mynode.mvcc.retention import retention_of
@@ -102,6 +103,8 @@ class Extraction:
                 self._keys.append(key)
                 self._records.append(record)
                 self._bytes += len(key) + len(record[1] or b"")
+            if self._bytes > LONG_BYTES:
+                yield None
         yield None
 
     def finish(self) -> Iterator[bytes | None]:

@@ -41,11 +41,12 @@ from typing import BinaryIO, Final, TypeAlias
 
 import google_crc32c
 import msgpack
+import msgspec
 
 from mynode.base.errors import ConfigError, CorruptionError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
-from mynode.base.limits import KIB, MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import KIB, MAX_MESSAGE_BYTES
 from mynode.storage.nodes import Record
 
 RANGE_BYTES: Final = 32 * KIB
@@ -100,9 +101,9 @@ _KINDS: Final[tuple[type[Block], ...]] = (Title, Records, Unchanged, End)
 def encode_block(number: int, block: Block) -> bytes:
     """The bytes of the block with this number."""
     fields = [getattr(block, name) for name in type(block).__struct_fields__]
-    content: bytes = msgpack.packb([_KINDS.index(type(block)), *fields])
-    rest = _LENGTH.pack(len(content)) + content
-    return _LENGTH.pack(google_crc32c.extend(number, rest)) + rest
+    content = msgspec.msgpack.encode([_KINDS.index(type(block)), *fields])
+    crc = google_crc32c.extend(google_crc32c.extend(number, _LENGTH.pack(len(content))), content)
+    return _HEADER.pack(crc, len(content)) + content
 
 
 def decode_block(number: int, data: bytes) -> Block | None:
@@ -134,7 +135,7 @@ def read_blocks(file: BinaryIO, name: str) -> Iterator[Block]:
         header = file.read(_HEADER.size)
         length = _HEADER.unpack(header)[1] if len(header) == _HEADER.size else 0
         # A damaged length must not fill the memory.
-        content = file.read(length) if length <= MAX_REQUEST_FRAME_BYTES else b""
+        content = file.read(length) if length <= MAX_MESSAGE_BYTES else b""
         if len(content) < length or not length:
             raise CorruptionError("the backup ends here, or is damaged", file=name, offset=offset)
         block = decode_block(number, header + content)

@@ -13,8 +13,10 @@ KIB: Final = 1024
 MIB: Final = 1024 * KIB
 
 # --- SQL ------------------------------------------------------------------------------------------------------------
-MAX_STATEMENT_BYTES: Final = 1 * MIB
-"""The text of one statement, in UTF-8."""
+MAX_STATEMENT_BYTES: Final = 130 * MIB
+"""The text of one statement, in UTF-8. The longest BYTEA fits, although its text has two digits for each byte."""
+MAX_STATEMENT_TOKENS: Final = 2_000_000
+"""Each takes about 200 bytes until the statement is planned. Rows of constants in an INSERT do not count."""
 MAX_PARAMETERS: Final = 65_535
 MAX_CALL_DEPTH: Final = 400
 """How deeply calls of user-defined functions and triggers can be nested."""
@@ -42,7 +44,9 @@ MAX_INDEX_COLUMNS: Final = 32
 """PostgreSQL's INDEX_MAX_KEYS."""
 MAX_ROW_ENTRIES: Final = 100
 MAX_KEY_BYTES: Final = 8 * KIB
-MAX_ROW_BYTES: Final = 4 * MIB
+MAX_ROW_BYTES: Final = 65 * MIB
+"""A stored row, and also a computed value: there is room for a value of 64 MiB and other columns."""
+MAX_ARRAY_ELEMENTS: Final = 1024 * 1024
 MAX_TRANSACTION_BYTES: Final = 8 * MIB
 """One log entry of a transaction: its read set, write set and result."""
 MAX_WRITES_BYTES: Final = 32 * MIB
@@ -58,7 +62,7 @@ STAGED_ENTRY_WRITES: Final = 16_384
 STAGED_ENTRY_BYTES: Final = 512 * KIB
 """An entry with staged writes is full when it has so many."""
 MAX_STORED_RESULT_BYTES: Final = 1 * MIB
-"""The rows that a single writing statement returns. They are replicated, so that a retry gets the same result."""
+"""Up to this size, the rows that a writing statement returns are replicated, so that a retry gets the same result."""
 MAX_READ_SET_ITEMS: Final = 4_096
 MAX_READ_SET_BYTES: Final = 1 * MIB
 """The keys and ranges that a transaction has read. Beyond this, they are merged into wider ranges."""
@@ -169,7 +173,9 @@ BUSY_KEYS_TOLD: Final = 500
 MAX_SESSIONS: Final = 4_096
 """Open SQL sessions per node."""
 MAX_REQUEST_FRAME_BYTES: Final = 16 * MIB
-"""One gRPC message from a client or a peer."""
+"""One gRPC message, unless it has statements, rows or a part of a backup."""
+MAX_MESSAGE_BYTES: Final = MAX_STATEMENT_BYTES + 4 * MIB
+"""Those other messages, a request in PostgreSQL's protocol, and a line of COPY."""
 MAX_FIRST_MESSAGE_BYTES: Final = 4 * KIB
 """A request of an operator, or the first message of a stream between two nodes."""
 FIRST_MESSAGE_TIMEOUT_S: Final = 5
@@ -186,7 +192,7 @@ RESERVED_FILES: Final = 128
 """Open files that are reserved for data, logs and connections to other nodes."""
 MEMBER_CONNECTIONS: Final = 64
 """Additional connections, which have a few seconds to prove that they belong to other nodes or operators."""
-MAX_KEPT_BYTES: Final = 128 * MIB
+MAX_KEPT_BYTES: Final = 160 * MIB
 """The approximate memory for the open calls of all connections, including incomplete messages."""
 MAX_UNSENT_BYTES: Final = 16 * MIB
 """Unsent data of one connection. A client that sends more requests without reading the answers is disconnected."""
@@ -201,6 +207,7 @@ CONNECTION_OUTBOX_REPLIES: Final = 128
 CONNECTION_OUTBOX_PARTS: Final = 4
 """How many of these can be parts of larger results; each is as large as a batch or a row."""
 DEFAULT_STATEMENT_TIMEOUT_S: Final = 30
+"""How long a client without a timeout looks for a node that works; also the default of the unary call `Execute`."""
 IDLE_VIEW_S: Final = 60
 """An idle transaction releases its read view after this time. Its next statement gets the same data back."""
 
@@ -242,6 +249,9 @@ SWITCH_INTERVAL_S: Final = 0.000_5
 busy. Python's default is 0.005."""
 PORTION: Final = 16 * KIB
 """Characters or bytes that one call handles before the statement can pause. The slowest calls take milliseconds."""
+LONG_BYTES: Final = 1 * MIB
+"""Copying a longer value or message takes a noticeable time. It is copied as seldom as possible, with pauses between.
+"""
 MAX_COMPILED_CHARS: Final = 128 * KIB
 """Python source of one compiled function. Compiling it blocks the whole process, for up to 0.05 s."""
 APPLY_STEP_WRITES: Final = 512
@@ -314,10 +324,7 @@ CHECKPOINT_ENTRIES: Final = 50_000
 in the log, for followers that were away for a short time."""
 
 # --- relations ------------------------------------------------------------------------------------------------------
-invariant(
-    MAX_KEY_BYTES < MAX_ROW_BYTES < MAX_TRANSACTION_BYTES < MAX_REQUEST_FRAME_BYTES,
-    "a key fits a row, a row a transaction, a transaction a frame",
-)
+invariant(MAX_KEY_BYTES < MAX_TRANSACTION_BYTES < MAX_REQUEST_FRAME_BYTES, "a key fits an entry, an entry a frame")
 invariant(2 * MAX_KEY_BYTES < MAX_READ_SET_BYTES // 2, "a range fits a coarsened read set")
 invariant(
     MAX_READ_SET_BYTES + MAX_STORED_RESULT_BYTES < MAX_TRANSACTION_BYTES,
@@ -330,15 +337,12 @@ invariant(
     "a batch fits a transaction",
 )
 invariant(MAX_DECLARED_BYTES < MAX_REQUEST_FRAME_BYTES, "a declaration of locks fits a frame")
-invariant(MAX_STATEMENT_BYTES < MAX_REQUEST_FRAME_BYTES, "a statement fits a frame")
-invariant(4 * MAX_REQUEST_FRAME_BYTES < MAX_KEPT_BYTES, "a few clients may send their largest frames at once")
+invariant(2 * MAX_ROW_BYTES <= MAX_STATEMENT_BYTES, "a statement can have the longest value in hexadecimal")
+invariant(MAX_MESSAGE_BYTES < MAX_KEPT_BYTES, "a client can send the largest message")
+invariant(MAX_REPLY_FRAME_BYTES + MAX_RESULT_ROW_BYTES < MAX_MESSAGE_BYTES, "a row fits a message")
 invariant(
-    MAX_REPLY_FRAME_BYTES + 3 * MAX_RESULT_ROW_BYTES // 2 < MAX_REQUEST_FRAME_BYTES,
-    "a row fits a frame, where some characters take 1.5 times as much space as in memory",
-)
-invariant(
-    MAX_APPEND_BYTES + MAX_TRANSACTION_BYTES + MAX_SESSION_STATE_BYTES < MAX_REQUEST_FRAME_BYTES,
-    "a frame and one more statement with its session's state fit",
+    MAX_APPEND_BYTES + MAX_STATEMENT_BYTES + MAX_SESSION_STATE_BYTES < MAX_MESSAGE_BYTES,
+    "a frame and one more statement with its session's state fit a message",
 )
 invariant(
     MAX_PREPARED_BYTES + MAX_SESSION_SETTINGS * (MAX_SETTING_BYTES + 3 * MAX_IDENTIFIER_BYTES)

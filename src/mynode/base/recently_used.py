@@ -37,7 +37,9 @@ class RecentlyUsed(Generic[Key, Entry]):
         return [entry for entry, _ in self._entries.values()]
 
     def put(self, key: Key, chars: int, entry: Entry) -> None:
-        """Add or replace an entry, whose text has this length."""
+        """Add or replace an entry, whose text has this length. One that would displace all others is not kept."""
+        if chars > PLAN_CACHE_CHARS // 4:
+            return
         _, chars_before = self._entries.pop(key, (None, 0))
         self._entries[key] = entry, chars
         self._chars += chars - chars_before

@@ -93,10 +93,10 @@ class Client:
             OutcomeUnknownError: no answer came in time; it may have been executed.
             ClientClosedError: the client is closed.
         """
-        deadline = self._nodes.deadline(timeout)
-        session = self._idle.pop() if self._idle else await self._leased(deadline)
+        limit = Limit.of(self._nodes, timeout)
+        session = self._idle.pop() if self._idle else await self._leased(self._nodes.deadline(timeout))
         try:
-            result = await session.execute_within(Limit(deadline), checked(sql, parameters))
+            result = await session.execute_within(limit, checked(sql, parameters))
             if session.transaction_status is not TransactionStatus.IDLE:
                 raise FeatureNotSupportedError(
                     "Client.execute runs each statement in a transaction of its own",
@@ -179,10 +179,10 @@ class Client:
         Failures are retried as in `execute` until the first batch arrives; later ones are final, because rows were
         handed out. `timeout` (seconds) covers the time until the last batch. Leaving the block cancels the statement.
         """
-        deadline = self._nodes.deadline(timeout)
+        limit = Limit.of(self._nodes, timeout)
         async with self._streams:
             session = Session(self._nodes, Placement(self._start(), is_exclusive=True), self._random)
-            async with session.stream_within(Limit(deadline), checked(sql, parameters)) as rows:
+            async with session.stream_within(limit, checked(sql, parameters)) as rows:
                 yield rows
 
     def session(self, *, node: int | None = None) -> Session:

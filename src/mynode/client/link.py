@@ -12,7 +12,7 @@ from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NodeSilentError
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant
-from mynode.base.limits import MAX_APPEND_BYTES, MAX_REQUEST_FRAME_BYTES, MAX_SESSIONS, MAX_TRANSACTION_BYTES
+from mynode.base.limits import MAX_APPEND_BYTES, MAX_SESSIONS
 from mynode.client.options import ClientOptions
 from mynode.client.subscription import Subscription
 from mynode.client.transport import TransportStream
@@ -31,8 +31,6 @@ FRAME_BYTES: Final = MAX_APPEND_BYTES
 REPLIES_AT_ONCE: Final = 32
 """After this many replies, let their sessions send the next statements, so that node and client work in parallel."""
 CLOSE_TIMEOUT_S: Final = 1.0
-
-invariant(FRAME_BYTES + MAX_TRANSACTION_BYTES < MAX_REQUEST_FRAME_BYTES, "a frame and one more request fit")
 
 
 class Attempt:

@@ -223,12 +223,12 @@ class NodeSet:
         self.owner = Owner()
 
     def deadline(self, timeout: float | None) -> float:
-        """The time on Trio's clock after `timeout` seconds, or after the client's default.
+        """The time on Trio's clock after `timeout` seconds, or else after `ClientOptions.patience`.
 
         Raises `ClientClosedError` in a forked child, where that clock does not run.
         """
         self.owner.check("client")
-        return trio.current_time() + (self.options.timeout if timeout is None else timeout)
+        return trio.current_time() + (self.options.patience if timeout is None else timeout)
 
     @contextmanager
     def call_until(self, deadline: float) -> Iterator[None]:

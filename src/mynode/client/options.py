@@ -21,7 +21,8 @@ DEFAULT_MAX_SESSIONS: Final = 256
 class ClientOptions:
     """Options of `mynode.client.client.open_client`.
 
-    - `timeout`: the default time limit of a statement, including all attempts.
+    - `timeout`: the default time limit of a statement, including all attempts. With None, it can take as long as a
+      node works on it.
     - `spread`: see `Spread`.
     - `max_sessions`: how many statements can run at once; others wait.
     - `max_streams`: how many results `Client.stream` can fetch at once, each over its own connection; others wait.
@@ -31,7 +32,7 @@ class ClientOptions:
     - `database`: the database in which sessions begin.
     """
 
-    timeout: float = DEFAULT_STATEMENT_TIMEOUT_S
+    timeout: float | None = None
     spread: Spread = "one_node"
     max_sessions: int = DEFAULT_MAX_SESSIONS
     max_streams: int = 16
@@ -39,6 +40,11 @@ class ClientOptions:
     probe_after: float = 1.0
     probe_timeout: float = 2.0
     database: str = FIRST_NAME
+
+    @property
+    def patience(self) -> float:
+        """How long a statement waits for a free session, and looks for another node after a failure."""
+        return DEFAULT_STATEMENT_TIMEOUT_S if self.timeout is None else self.timeout
 
     @property
     def first_state(self) -> bytes:
@@ -49,5 +55,5 @@ class ClientOptions:
     def __post_init__(self) -> None:
         if min(self.max_sessions, self.max_streams) < 1:
             raise ConfigError("max_sessions and max_streams must be at least 1")
-        if min(self.timeout, self.connect_timeout, self.probe_after, self.probe_timeout) <= 0:
+        if min(self.patience, self.connect_timeout, self.probe_after, self.probe_timeout) <= 0:
             raise ConfigError("a timeout must be more than 0 seconds")

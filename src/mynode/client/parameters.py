@@ -12,7 +12,7 @@ from itertools import count
 from typing import Final, TypeGuard
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_PARAMETERS, MAX_STATEMENT_BYTES, MAX_TRANSACTION_BYTES
+from mynode.base.limits import MAX_PARAMETERS, MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     DatatypeMismatchError,
@@ -55,10 +55,10 @@ def checked(sql: str, parameters: Sequence[object]) -> Call:
     if type(sql) is not str:
         sql = _plain_text(sql)
     size = _text_bytes(sql, "the statement")
-    if size > MAX_STATEMENT_BYTES:
-        raise ProgramLimitExceededError(f"the statement has {size} bytes, but the limit is {MAX_STATEMENT_BYTES}")
     row, row_bytes = checked_row(parameters)
-    return Call(sql, row, size + row_bytes)
+    if (size := size + row_bytes) > MAX_STATEMENT_BYTES:
+        raise ProgramLimitExceededError(f"the statement has {size} bytes, but the limit is {MAX_STATEMENT_BYTES}")
+    return Call(sql, row, size)
 
 
 def checked_row(parameters: Iterable[object]) -> tuple[Row, int]:
@@ -69,7 +69,7 @@ def checked_row(parameters: Iterable[object]) -> tuple[Row, int]:
         raise ProgramLimitExceededError(f"{len(parameters)} parameters were given, but the limit is {MAX_PARAMETERS}")
     if parameters and _ONLY_TEXT.issuperset(map(type, parameters)):  # rows from files: this takes a third of the time
         texts = tuple(map(str, parameters))
-        if all(map(str.isascii, texts)) and (size := sum(map(len, texts))) <= MAX_TRANSACTION_BYTES:
+        if all(map(str.isascii, texts)) and (size := sum(map(len, texts))) <= MAX_STATEMENT_BYTES:
             return texts, size
     values = []
     size = 0
@@ -78,8 +78,8 @@ def checked_row(parameters: Iterable[object]) -> tuple[Row, int]:
         value, value_bytes = _checked_value(parameter, number)
         values.append(value)
         size += value_bytes
-    if size > MAX_TRANSACTION_BYTES:
-        raise ProgramLimitExceededError(f"the parameters have {size} bytes, but the limit is {MAX_TRANSACTION_BYTES}")
+    if size > MAX_STATEMENT_BYTES:
+        raise ProgramLimitExceededError(f"the parameters have {size} bytes, but the limit is {MAX_STATEMENT_BYTES}")
     return tuple(values), size
 
 

@@ -161,9 +161,9 @@ class Session:
 
     def _limit(self, timeout: float | None) -> Limit:
         if timeout is not None or self._timeout_ms is None:
-            return Limit(self._nodes.deadline(self.timeout if timeout is None else timeout))
+            return Limit.of(self._nodes, self.timeout if timeout is None else timeout)
         # The node enforces the session's timeout. The client's default only limits the search for a working node.
-        default_s = self._nodes.options.timeout
+        default_s = self._nodes.options.patience
         longest_s = max(default_s, self._timeout_ms / 1000 + 2 * ANSWER_MARGIN_S) if self._timeout_ms else inf
         return Limit(self._nodes.deadline(longest_s), default_s)
 

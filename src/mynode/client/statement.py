@@ -72,6 +72,12 @@ class Limit(Frozen):
     deadline: float
     patience_s: float = inf
 
+    @classmethod
+    def of(cls, nodes: NodeSet, timeout: float | None) -> Limit:
+        """The limit of a statement that begins now. Raises the errors of `NodeSet.deadline`."""
+        deadline = nodes.deadline(timeout)
+        return cls(inf, nodes.options.patience) if timeout is None and nodes.options.timeout is None else cls(deadline)
+
 
 class Origin(Frozen):
     """A snapshot of the session that a statement belongs to.
@@ -179,7 +185,7 @@ class Statement:
         return await self._until_answered(self._take_reply)
 
     async def next_reply(self) -> StatementReply:
-        """The next part of the answer; does not retry. Only queries, which change nothing, are answered in parts."""
+        """The next part of the answer; does not retry. A write that is answered in parts is committed already."""
         try:
             return await self._take_reply()
         except trio.TooSlowError:

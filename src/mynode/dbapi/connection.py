@@ -9,7 +9,6 @@ from math import inf
 from types import TracebackType
 from typing import ClassVar, NoReturn
 
-from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.client.background import BackgroundSession
 from mynode.client.client import Client
 from mynode.client.result import Result
@@ -23,7 +22,7 @@ from mynode.session.signals import Notification
 def connect(
     target: str,
     *,
-    timeout: float = DEFAULT_STATEMENT_TIMEOUT_S,
+    timeout: float | None = None,
     autocommit: bool = False,
     database: str = FIRST_NAME,
 ) -> Connection:
@@ -32,7 +31,7 @@ def connect(
     Args:
         target: the nodes as `host:port,host:port`, with options as in `mynode.base.security.access`; or `file:DIR` for
             a node in this process with its data in DIR.
-        timeout: seconds for a statement, including all attempts.
+        timeout: seconds for a statement, including all attempts. With None, it can take as long as a node works on it.
         autocommit: see `Connection.autocommit`.
         database: the database for all statements.
 

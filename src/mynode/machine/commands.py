@@ -186,7 +186,8 @@ class StageCommand(Frozen):
     Attributes:
         staging: the index of the transaction's first entry; 0 in that entry.
         number: how many entries came before it, so that a copy changes nothing.
-        writes: in key order, after those of the earlier entries. Without any, the transaction is given up.
+        writes: in key order, after those of the earlier entries. Without any, the transaction is given up. If the
+            first has the last key of the entry before, it adds a piece to that long value.
     """
 
     staging: LogIndex

@@ -59,10 +59,13 @@ class Staging:
             editor.remove(staged_key(staging))
             self._past.write(editor, ((keyspace.GARBAGE + staged_key(staging), NEVER_VISIBLE),), index)
             return True
-        if command.number != entries or command.writes[0][0] <= last:
+        if command.number != entries or command.writes[0][0] < last:
             return command.number < entries  # A copy of an earlier entry.
-        overlay = Overlay(index, staging, ())
-        chunk = [key for key, _ in command.writes], [value for _, value in command.writes]
+        overlay, writes = Overlay(index, staging, ()), command.writes
+        if writes[0][0] == last:
+            editor.put(overlay.piece_key(last, entries), index, writes[0][1] or b"")
+            writes = writes[1:]
+        chunk = [key for key, _ in writes], [value for _, value in writes]
         for keys, values in divided(chunk, STAGED_PART_WRITES, STAGED_PART_BYTES):
             last = keys[-1]
             editor.put(overlay.bounds + last, index, len(keys).to_bytes(COUNT_BYTES) + keys[0])
@@ -97,7 +100,8 @@ class Staging:
             size_bytes += sum(map(len, keys)) + sum(map(len, filter(None, values)))
             leaves += self._past.write_chunk(editor, chunk, overlay.version)
             editor.remove(overlay.bounds + last)
-            editor.remove(overlay.parts + last)
+            for key in (overlay.parts + last, *overlay.piece_keys(editor, last)):
+                editor.remove(key)
             if overlay.first_part(editor, last) is None:
                 editor.remove(published_key(overlay.version))
                 self.overlays = self.overlays[1:]

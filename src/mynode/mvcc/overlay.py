@@ -11,6 +11,7 @@ A large transaction commits in three steps, none of which holds up the state mac
 | f0 07 id                | until it is published: msgpack [entries so far, the last key, the prefixes of its tables] |
 | f0 07 id 01 last key    | a part's number of writes (4 bytes), and its first key                                   |
 | f0 07 id 02 last key    | the part's writes, see `chunks.encode_chunk`                                             |
+| f0 07 id 03 last key …  | the further pieces of that key's value, if it is too long for one entry                  |
 | f0 08 version           | from then until it is folded: msgpack [id, the prefixes of its tables]                   |
 
 The id is the index of the first entry; it and the version have 8 bytes, big endian.
@@ -35,8 +36,9 @@ import msgpack
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import STAGED_PART_BYTES
+from mynode.base.pausing import with_pauses
 from mynode.mvcc.chunks import Chunk, WriteChunk, aligned, decode_chunk, within
-from mynode.mvcc.history import KEY_AT, decode_number, encode_number
+from mynode.mvcc.history import KEY_AT, NUMBER_BYTES, decode_number, encode_number
 from mynode.mvcc.keyspace import HISTORY, PUBLISHED, STAGED, TABLE_BYTES, after_prefix
 from mynode.storage.nodes import Leaf, Record
 from mynode.storage.tree import FAN_OUT, Tree, TreeReader
@@ -64,12 +66,13 @@ class Overlay:
         bounds, parts: the prefixes of the two records of each part.
     """
 
-    __slots__ = ("_kept", "bounds", "parts", "tables", "version")
+    __slots__ = ("_kept", "_pieces", "bounds", "parts", "tables", "version")
 
     def __init__(self, version: Version, staging: int, tables: Sequence[bytes]) -> None:
         self.version = version
         self.tables = frozenset(tables)
         self.bounds, self.parts = staged_key(staging) + b"\x01", staged_key(staging) + b"\x02"
+        self._pieces = staged_key(staging) + b"\x03"
         self._kept: dict[bytes, WriteChunk] = {}
 
     def first_part(self, tree: TreeReader, low: bytes) -> tuple[bytes, bytes] | None:
@@ -83,9 +86,22 @@ class Overlay:
         """The part with this last key."""
         if (chunk := self._kept.get(last)) is None:
             chunk = decode_chunk(encoded := _value(tree, self.parts + last))
-            if len(encoded) <= 2 * STAGED_PART_BYTES:
+            if pieces := self.piece_keys(tree, last):
+                chunk[1][-1] = b"".join([chunk[1][-1] or b"", *(_value(tree, key) for key in with_pauses(pieces))])
+            elif len(encoded) <= 2 * STAGED_PART_BYTES:
                 self._kept = dict([*self._kept.items(), (last, chunk)][-_KEPT_PARTS:])
         return chunk
+
+    def piece_key(self, last: bytes, number: int) -> bytes:
+        """Where the piece is stored that the transaction's entry `number` has added to the value of `last`."""
+        return self._pieces + len(last).to_bytes(COUNT_BYTES) + last + encode_number(number)
+
+    def piece_keys(self, tree: TreeReader, last: bytes) -> list[bytes]:
+        """Where the further pieces of the value of `last` are stored, in order. Most values have none."""
+        keys = [low := self.piece_key(last, 0)]
+        while (key := tree.first_key(keys[-1] + b"\0")) is not None and key.startswith(low[:-NUMBER_BYTES]):
+            keys.append(key)
+        return keys[1:]
 
     def find(self, tree: TreeReader, key: bytes) -> Record | None:
         """The record that the transaction has written at this key, unless it is folded."""

@@ -71,7 +71,11 @@ class _Block:
 
     def read(self) -> WriteChunk:
         pause_if_due()
-        return self._file.kept.get(self._place) or decode_chunk(self._file.blocks.read(self._place))
+        if (chunk := self._file.kept.get(self._place)) is None:
+            encoded = self._file.blocks.read(self._place)
+            pause_if_due()
+            chunk = decode_chunk(encoded)
+        return chunk
 
     def read_and_keep(self) -> WriteChunk:
         kept, chunk = self._file.kept, self.read()

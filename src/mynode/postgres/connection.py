@@ -22,7 +22,7 @@ import structlog
 
 from mynode.base.errors import MyNodeError, ShuttingDownError
 from mynode.base.invariant import unreachable
-from mynode.base.limits import KIB, PORTION
+from mynode.base.limits import KIB, LONG_BYTES, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DuplicateCursorError,
@@ -130,6 +130,9 @@ class PostgresConnection:
                 if isinstance(error, _ENDS):
                     raise
                 await self._fail(error, is_simple=_is_simple(request))
+            del request  # It may be long, and so may the parameters that a portal has just let go of.
+            if self._exchange.share.named_bytes > LONG_BYTES and not self._exchange.peek():
+                self._count_kept()
 
     def _can_overtake(self, request: Request | None) -> bool:
         """Whether the request can be carried out while earlier statements still run."""
@@ -360,10 +363,12 @@ class PostgresConnection:
         self._new_bytes += new.kept_bytes
         if self._new_bytes > _COUNTED_BYTES:
             self._new_bytes = 0
-            share = self._exchange.share
-            kept: list[Statement | Portal] = [*self._statements.values(), *self._portals.values()]
-            share.named_bytes = sum([each.kept_bytes for each in kept])
-            share.memory.check()
+            self._count_kept()
+            self._exchange.share.memory.check()
+
+    def _count_kept(self) -> None:
+        kept: list[Statement | Portal] = [*self._statements.values(), *self._portals.values()]
+        self._exchange.share.named_bytes = sum([each.kept_bytes for each in kept])
 
     def _portal(self, name: str) -> Portal:
         found = self._portals.get(name)

@@ -15,12 +15,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
-from itertools import repeat
+from functools import partial
+from itertools import accumulate, chain, repeat
 from operator import countOf
 from struct import Struct
 from typing import Final, NoReturn, TypeAlias
 
-from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     BadCopyFileFormatError,
     CharacterNotInRepertoireError,
@@ -29,6 +31,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     UntranslatableCharacterError,
 )
+from mynode.postgres.long_values import Pieces, with_lengths
 from mynode.sql.syntax import ast
 from mynode.values.text import shortened
 
@@ -124,6 +127,11 @@ class TextReader:
             delimiter = re.escape(options.delimiter)
             self._piece = re.compile(rf"((?:[^\\{delimiter}]++|\\.)*+)", re.DOTALL)
 
+    @property
+    def waiting_bytes(self) -> int:
+        """How much has arrived that is not a row yet."""
+        return len(self._data) + self._begun_bytes
+
     def feed(self, data: bytes) -> None:
         """Add the next piece of data."""
         if not self._has_ended:
@@ -138,7 +146,7 @@ class TextReader:
         options, count = self._options, len(self._columns)
         is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
         end = self._data.rfind(b"\n", self._searched) if self._line_end == "\n" and is_simple else -1
-        if end < 0:
+        if not 0 <= end <= LONG_BYTES:
             return []
         try:
             text = self._data[:end].decode(options.encoding)
@@ -163,37 +171,54 @@ class TextReader:
 
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError` or `CharacterNotInRepertoireError`."""
-        for line in self._lines():
-            if not self._begun and line in ("\\.", "\\.\r"):
-                self._has_ended = True
-                self._data.clear()
+        for fields in map(self._row_ended_by, self._lines()):  # No variable holds a long line meanwhile.
+            if self._has_ended:
                 return
-            if (row := self._whole(line)) is None:
-                continue
-            if self._line_end == "\r\n":
-                row = row.removesuffix("\r") if row.endswith("\r") or self._is_unended else self._wrong_end("\n")
-            if self._header_rows:
-                self._header_rows -= 1
-                if not self._header_rows:
-                    self._check_header(self._split(row))
-            elif not self._skips_blank or row.strip(self._blanks):
-                yield self._checked(self._split(row))
+            if fields is not None:
+                yield fields
         if self._is_at_end and self._begun:
             self.line -= len(self._begun) - 1
             raise BadCopyFileFormatError("unterminated CSV quoted field")
+
+    def _row_ended_by(self, line: str) -> Fields | None:
+        if not self._begun and line in ("\\.", "\\.\r"):
+            self._has_ended = True
+            self._data.clear()
+            return None
+        if (row := self._whole(line)) is None:
+            return None
+        if self._line_end == "\r\n":
+            row = row.removesuffix("\r") if row.endswith("\r") or self._is_unended else self._wrong_end("\n")
+        if self._header_rows:
+            self._header_rows -= 1
+            if not self._header_rows:
+                self._check_header(self._split(row))
+            return None
+        return self._checked(self._split(row)) if not self._skips_blank or row.strip(self._blanks) else None
+
+    def _long_line(self, end: int) -> str:
+        """Take the line that ends here, with a single copy."""
+        data, self._data, self._searched = self._data, self._data[end + 1 :], 0
+        del data[end:]
+        self.line += 1
+        line = _decoded(data, self._options.encoding)
+        pause_if_due()
+        return line
 
     def _lines(self) -> Iterator[str]:
         """The complete lines, without their LF, or without their CR if rows end with CR alone."""
         self._line_end = self._line_end or self._first_line_end()
         last = self._line_end[-1:].encode()
+        if last and len(self._data) > LONG_BYTES and (end := self._data.find(last, self._searched)) >= 0:
+            yield self._long_line(end)
         end = self._data.rfind(last, self._searched) + 1 if last else 0
         data = bytes(self._data[:end])
         del self._data[:end]
         if last:
             self._searched = len(self._data)
-        if len(self._data) > MAX_REQUEST_FRAME_BYTES:
+        if len(self._data) > MAX_MESSAGE_BYTES:
             self.line += 1
-            raise ProgramLimitExceededError(f"a line of the COPY data has more than {MAX_REQUEST_FRAME_BYTES:,} bytes")
+            raise ProgramLimitExceededError(f"a line of the COPY data has more than {MAX_MESSAGE_BYTES:,} bytes")
         for line in data.split(last)[:-1] if data else ():
             self.line += 1
             yield _decoded(line, self._options.encoding)
@@ -250,8 +275,8 @@ class TextReader:
             self._begun.clear()
             self._begun_bytes = 0
             return whole
-        if self._begun_bytes > MAX_REQUEST_FRAME_BYTES:
-            raise ProgramLimitExceededError(f"a row of the COPY data has more than {MAX_REQUEST_FRAME_BYTES:,} bytes")
+        if self._begun_bytes > MAX_MESSAGE_BYTES:
+            raise ProgramLimitExceededError(f"a row of the COPY data has more than {MAX_MESSAGE_BYTES:,} bytes")
         return None
 
     def _is_open(self, line: str) -> bool:
@@ -274,7 +299,9 @@ class TextReader:
         delimiter, null = self._options.delimiter, self._options.null
         if "\r" in row or "\n" in row:
             self._check_ends(re.sub(r"(?s)\\.", "", row))
+        pause_if_due()
         fields = row.split(delimiter)
+        pause_if_due()
         if "\\" not in row:
             return [None if field == null else field for field in fields]
         if "\\" + delimiter in row:
@@ -304,7 +331,11 @@ class TextReader:
                 quoted, plain = found.groups()
                 if quoted is None:
                     self._check_ends(plain)
-                text += plain if quoted is None else self._escaped.sub(r"\1", quoted)
+                elif quote == self._options.escape:
+                    plain = quoted.replace(quote + quote, quote)
+                else:
+                    plain = self._escaped.sub(r"\1", quoted)
+                text += plain
                 is_quoted |= quoted is not None
                 at = found.end()
             index = len(fields)
@@ -366,6 +397,11 @@ class BinaryReader:
         self._has_ended = False
         self._is_at_end = False
 
+    @property
+    def waiting_bytes(self) -> int:
+        """How much has arrived that is not a row yet."""
+        return len(self._data)
+
     def feed(self, data: bytes) -> None:
         """Add the next piece of data."""
         self._data += data
@@ -382,6 +418,9 @@ class BinaryReader:
         try:
             while not self._has_ended and (found := self._row(data, at)) is not None:
                 fields, at = found
+                if at > LONG_BYTES:
+                    del data[:at]
+                    at = 0
                 yield fields
         finally:
             del data[:at]
@@ -421,14 +460,14 @@ class BinaryReader:
                 break
             (length,) = _LENGTH.unpack_from(data, at)
             at += _LENGTH.size
-            if length < -1 or length > MAX_REQUEST_FRAME_BYTES:
+            if length < -1 or length > MAX_MESSAGE_BYTES:
                 raise BadCopyFileFormatError("invalid field size")
             if length == -1:
                 fields.append(None)
                 continue
             if len(data) < at + length:
                 break
-            fields.append(bytes(data[at : at + length]))
+            fields.append(bytes((data if length <= PORTION else memoryview(data))[at : at + length]))
             at += length
         if len(fields) == count:
             return tuple(fields), at
@@ -446,7 +485,7 @@ def _chosen(names: Sequence[str] | None, columns: Sequence[str]) -> frozenset[in
     return frozenset(columns.index(name) for name in names)
 
 
-def _decoded(line: bytes, encoding: str = "utf-8") -> str:
+def _decoded(line: bytes | bytearray, encoding: str = "utf-8") -> str:
     try:
         return line.decode(encoding)
     except UnicodeDecodeError as error:
@@ -462,7 +501,19 @@ def _ends_escaped(line: str) -> bool:
 
 
 def _unescaped(field: str) -> str:
-    return _decoded(_ESCAPED.sub(_meant, field.encode()))
+    if len(field) <= PORTION:
+        return _decoded(_ESCAPED.sub(_meant, field.encode()))
+    pause_if_due()
+    if field.startswith("\\\\") and field.find("\\", 2) < 0:  # a BYTEA
+        return field[1:]
+    plain, start = bytearray(), 0
+    while start < len(field):
+        pause_if_due()
+        end = field.find("\\", start + PORTION)
+        part = field[start:] if end < 0 else field[start : end + _ends_escaped(field[start:end])]
+        plain += _ESCAPED.sub(_meant, part.encode())
+        start += len(part)
+    return _decoded(plain)
 
 
 def _meant(found: re.Match[bytes]) -> bytes:
@@ -519,7 +570,34 @@ class CopyWriter:
             return _COUNT.pack(len(values)) + b"".join(parts)
         written = self._in_csv if self._options.format is ast.CopyFormat.CSV else self._in_text
         numbered = enumerate(values, -len(values) if is_header else 0)
-        line = self._delimiter.join([written(index, value) for index, value in numbered]) + b"\n"
+        return self._in_encoding(self._delimiter.join([written(index, value) for index, value in numbered]) + b"\n")
+
+    def long_row(self, before: bytes, values: Sequence[Pieces | None]) -> Pieces:
+        """Like `row`, in pieces, after some other data. Can pause."""
+        if self._is_binary:
+            body = with_lengths(values)
+            return lambda: chain((before,), body())
+        fields = [self._long_field(index, pieces) for index, pieces in enumerate(values)]
+
+        def line() -> Iterator[bytes]:
+            for number, field in enumerate(fields, 1):
+                yield from field()
+                yield self._delimiter if number < len(fields) else b"\n"
+
+        return lambda: chain((before,), map(self._in_encoding, line()))
+
+    def _long_field(self, index: int, pieces: Pieces | None) -> Pieces:
+        is_csv = self._options.format is ast.CopyFormat.CSV
+        if pieces is None or not any(size > PORTION for size in accumulate(map(len, pieces()))):
+            short = (self._in_csv if is_csv else self._in_text)(index, None if pieces is None else b"".join(pieces()))
+            return lambda: (short,)
+        if not is_csv:
+            return lambda: map(partial(self._in_text, index), pieces())
+        if index not in self._always_quoted and not any(map(self._special.search, pieces())):
+            return pieces
+        return lambda: chain((self._quote,), map(self._in_quotes, pieces()), (self._quote,))
+
+    def _in_encoding(self, line: bytes) -> bytes:
         try:
             return line if self._options.encoding == "utf-8" else line.decode().encode(self._options.encoding)
         except UnicodeEncodeError as error:
@@ -554,10 +632,13 @@ class CopyWriter:
             and not (self._is_alone and value == b"\\.")
         ):
             return value
+        return self._quote + self._in_quotes(value) + self._quote
+
+    def _in_quotes(self, value: bytes) -> bytes:
         quote, escape = self._quote, self._escape
         if escape != quote:
             value = value.replace(escape, escape + escape)
-        return quote + value.replace(quote, escape + quote) + quote
+        return value.replace(quote, escape + quote)
 
 
 def _escaped(found: re.Match[bytes]) -> bytes:

@@ -13,16 +13,17 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain
+from itertools import chain, islice
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError, QueryCanceledError
-from mynode.base.limits import MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
+from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
 from mynode.postgres.exchange import RECEIVE_BYTES, Exchange
 from mynode.postgres.formats import decoder, shape
+from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
 from mynode.postgres.rows import column_texts, copy_data
@@ -31,6 +32,7 @@ from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
+from mynode.values.sizes import has_long_value
 from mynode.values.types import Category
 
 ROWS_AT_ONCE: Final = 1_024
@@ -98,10 +100,14 @@ class Copying:
                 if first and not is_binary:
                     out.replies += replies.copy_data(first)
                     first = b""
-            by_column = list(map(column_texts, encoders, zip(*reply.rows, strict=True))) if not is_binary else []
+            rows = reply.rows
+            if has_long_value(rows):
+                await send_long(out, b"d", partial(writer.long_row, first, encoded(encoders, rows[0])))
+                first, rows = b"", ()
+            by_column = list(map(column_texts, encoders, zip(*rows, strict=True))) if not is_binary else []
             if (lines := writer.plain_rows(by_column)) is not None:
                 out.replies += copy_data(lines)
-            for row in reply.rows if lines is None else ():
+            for row in rows if lines is None else ():
                 values = [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
                 out.replies += replies.copy_data(first + writer.row(values))
                 first = b""
@@ -218,7 +224,10 @@ class _Insert:
 
     async def _take_rows(self) -> None:
         try:
-            for fields in self._reader.rows():
+            rows = self._reader.rows()
+            if (waiting_bytes := self._reader.waiting_bytes) > LONG_BYTES:  # The first row is long.
+                rows = chain(await in_turns(waiting_bytes, partial(list, islice(rows, 1))), rows)
+            for fields in rows:
                 self._waiting.append(self._values(fields))
                 self._lines.append(self._reader.line)
                 self._waiting_bytes += sum([len(field) for field in fields if field is not None])

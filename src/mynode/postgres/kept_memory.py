@@ -1,7 +1,7 @@
 """Bounds what the PostgreSQL clients of a node keep in its memory without running a statement.
 
 This is what is left between two requests: an incomplete request, prepared statements, and portals with their
-parameters. One request can have 16 MiB, so a thousand clients could fill the node's memory with incomplete requests.
+parameters. One request can have 134 MiB, so a thousand clients could fill the node's memory with incomplete requests.
 """
 
 from __future__ import annotations

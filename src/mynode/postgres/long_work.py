@@ -1,21 +1,25 @@
 """Runs the long work of connections, such as splitting a script into statements, without blocking the node.
 
 Statements run in a session, which takes turns with others (`actors.plumbing.turns`). But the text of a request is read
-before that, in the connection's own task, and one request can have 16 MiB.
+before that, in the connection's own task, and one request can have 134 MiB.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from time import perf_counter
 from typing import Final, TypeVar
 
 import trio
 
-from mynode.base.limits import PORTION
+from mynode.base.limits import LONG_BYTES, PORTION
 from mynode.base.pausing import Pause, paced
 
 T = TypeVar("T")
 
+_SLOW_S: Final = 0.02
+_REST_S: Final = 0.002
+"""Copying a long value cannot pause. Afterwards, whoever has waited gets more than one round of the event loop."""
 _TURN: Final = trio.lowlevel.RunVar[trio.Lock]("the turn of the connections")
 
 
@@ -33,7 +37,10 @@ async def in_turns(length: int, work: Callable[[], T]) -> T:
     try:
         while True:
             async with _turn():
+                began = perf_counter()
                 next(steps)
+                if length > LONG_BYTES and perf_counter() - began > _SLOW_S:
+                    await trio.sleep(_REST_S)
     except StopIteration as end:
         result: T = end.value
         return result

@@ -21,7 +21,7 @@ from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final
 
 from msgspec import Struct, field
@@ -38,6 +38,7 @@ from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import Encode, shape
 from mynode.postgres.kept_memory import ENTRY_BYTES
+from mynode.postgres.long_values import encoded, send_long, with_lengths
 from mynode.postgres.rows import data_rows
 from mynode.postgres.session import PostgresSession, StatementFailed, first_word
 from mynode.postgres.statements import Statement
@@ -51,6 +52,7 @@ from mynode.session.api import (
 )
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
+from mynode.values.sizes import has_long_value
 from mynode.values.types import type_from_text
 
 AHEAD_AT_MOST: Final = SESSION_INBOX
@@ -206,8 +208,13 @@ class Portals:
             if reply.is_final and reply.columns and not self._session.is_in_transaction and lacks_types(reply.columns):
                 reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
             room = max_rows - sent if max_rows else len(reply.rows)
-            first, *others = self._encoded(portal, reply, room, is_simple=is_simple)
+            is_long = room > 0 and has_long_value(reply.rows)
+            first, *others = self._encoded(
+                portal, replace(reply, rows=()) if is_long else reply, room, is_simple=is_simple
+            )
             self._exchange.replies += first
+            if is_long:
+                await send_long(self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, reply.rows[0])))
             sent += min(room, len(reply.rows))
             portal.rows += others
             waiting_bytes += sum(map(len, others))
@@ -215,6 +222,7 @@ class Portals:
                 portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
                 if not portal.is_open:
                     portal.completion = _without_portal(reply.completion)
+                    portal.parameters, portal.kept_bytes = (), ENTRY_BYTES
                 return sent
             if max_rows and sent == max_rows and not self._session.is_in_transaction:
                 await self._session.pass_over()

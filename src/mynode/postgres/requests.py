@@ -25,7 +25,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_REQUEST_FRAME_BYTES, PORTION
+from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
 from mynode.base.sql_errors import CharacterNotInRepertoireError, FeatureNotSupportedError, ProgramLimitExceededError
 
 MAX_OPENING_BYTES: Final = 10_000
@@ -211,7 +211,7 @@ class RequestReader:
 
     __slots__ = ("_buffer", "_is_copy_data", "_max_bytes", "_missing_bytes")
 
-    def __init__(self, max_bytes: int = MAX_REQUEST_FRAME_BYTES) -> None:
+    def __init__(self, max_bytes: int = MAX_MESSAGE_BYTES) -> None:
         self._buffer = bytearray()
         self._max_bytes = max_bytes
         self._missing_bytes = 0
@@ -281,6 +281,10 @@ class RequestReader:
                 end = start + 1 + length
                 if len(buffer) < end:
                     break
+                if length > LONG_BYTES:
+                    if not start:  # Otherwise the next call finds it at the start.
+                        yield self._take_long(end)
+                    break
                 # A memoryview avoids copying a large body, but is slower for a small one.
                 body = bytes((buffer if length <= PORTION else memoryview(buffer))[start + 5 : end])
                 kind = buffer[start]
@@ -288,6 +292,13 @@ class RequestReader:
                 yield (length < 10 and _USUAL.get((kind, body))) or _parse(kind, body)
         finally:
             del buffer[:start]
+
+    def _take_long(self, end: int) -> Request:
+        """Parse the request at the start of the buffer. Its texts and values are copied only once."""
+        buffer, self._buffer = self._buffer, self._buffer[end:]
+        kind = buffer[0]
+        del buffer[end:], buffer[:5]
+        return _parse(kind, buffer)
 
     def _can_skip(self, kind: int, length: int) -> bool:
         return kind in b"QPBd" and self._max_bytes < length <= MAX_SKIPPED_BYTES
@@ -330,7 +341,7 @@ def _parse_opening(code: int, body: bytes) -> Opening:
     return StartUp(dict(zip(words[::2], words[1::2], strict=True)), code & 0xFFFF)
 
 
-def _parse(kind: int, body: bytes) -> Request:
+def _parse(kind: int, body: bytes | bytearray) -> Request:
     fields = _Fields(body)
     try:
         request = _PARSERS[kind](fields)
@@ -338,7 +349,7 @@ def _parse(kind: int, body: bytes) -> Request:
     except (struct_error, ValueError):
         return Malformed(ProtocolViolationError("insufficient data left in message"), kind == ord("Q"))
     except MyNodeError as error:
-        return Malformed(error, kind in b"QF")
+        return Malformed(error.with_traceback(None), kind in b"QF")
     return request
 
 
@@ -348,15 +359,16 @@ _SINGLE_FORMATS: Final = {b"\0\1\0\0": (0,), b"\0\1\0\1": (1,)}
 class _Fields:
     """Reads the fields of one body. Reading after its end raises `struct.error` or `ValueError`."""
 
-    __slots__ = ("_at", "_body")
+    __slots__ = ("_at", "_body", "_parts")
 
-    def __init__(self, body: bytes) -> None:
+    def __init__(self, body: bytes | bytearray) -> None:
         self._body = body
+        self._parts = body if isinstance(body, bytes) else memoryview(body)
         self._at = 0
 
     def text(self) -> str:
         end = self._body.index(0, self._at)
-        found = self._body[self._at : end]
+        found = self._parts[self._at : end]
         self._at = end + 1
         return _text(found) if found else ""
 
@@ -379,7 +391,7 @@ class _Fields:
 
     def formats(self) -> tuple[int, ...]:
         """Reads a count, and this many format codes. Most clients send one code for all values."""
-        single = _SINGLE_FORMATS.get(self._body[self._at : self._at + 4])
+        single = _SINGLE_FORMATS.get(bytes(self._parts[self._at : self._at + 4]))
         if single is None:
             return _formats(self.numbers(_INT16))
         self._at += 4
@@ -387,7 +399,7 @@ class _Fields:
 
     def values(self) -> tuple[bytes | None, ...]:
         """Reads a count, and this many values. Each has a length and its bytes. The length -1 is NULL."""
-        body, at = self._body, self._at + 2
+        body, at = self._parts, self._at + 2
         found: list[bytes | None] = []
         for _ in range(self.count()):
             (length,) = _INT32.unpack_from(body, at)
@@ -397,13 +409,13 @@ class _Fields:
                 continue
             if length < 0 or at + length > len(body):
                 raise ValueError("a value longer than its message")
-            found.append(body[at : at + length])
+            found.append(bytes(body[at : at + length]))
             at += length
         self._at = at
         return tuple(found)
 
     def rest(self) -> bytes:
-        found = self._body[self._at :]
+        found = bytes(self._parts[self._at :])
         self._at = len(self._body)
         return found
 
@@ -419,9 +431,9 @@ class _Fields:
             raise ProtocolViolationError("invalid message format: bytes after its end")
 
 
-def _text(data: bytes) -> str:
+def _text(data: bytes | memoryview) -> str:
     try:
-        return data.decode()
+        return str(data, "utf-8")
     except UnicodeDecodeError as wrong:
         byte = data[wrong.start]
         raise CharacterNotInRepertoireError(f'invalid byte sequence for encoding "UTF8": 0x{byte:02x}') from None

@@ -30,6 +30,7 @@ from mynode.postgres.session import PostgresSession
 from mynode.postgres.statements import DECODERS_KEPT, Statement, is_ordinary
 from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus, Value
 from mynode.sql.syntax.tokens import locate_statements
+from mynode.values.sizes import has_long_value
 
 _BIND, _PARSE, _QUERY = b"BPQ"
 _INT32: Final = Struct("!i").unpack_from
@@ -197,6 +198,8 @@ class Rounds:
         if not columns and (reply.rows or completion.tag.startswith("SELECT")):
             return None
         if not (codec.tells_columns or columns == (statement.known_columns or columns)):
+            return None
+        if has_long_value(reply.rows):
             return None
         try:
             result = codec.result(columns, reply.rows)

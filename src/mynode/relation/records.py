@@ -26,7 +26,8 @@ import msgpack
 import msgspec
 from msgspec.msgpack import Ext
 
-from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.limits import LONG_BYTES, MAX_ROW_BYTES
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.relation.composites import converting, packed, unpacked
@@ -48,6 +49,8 @@ decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, e
 
 def decode_records(records: Sequence[bytes]) -> list[Row]:
     """The values of many records, in a third of the time: their bytes are joined into one msgpack array of arrays."""
+    if len(records) == 1:
+        return [decode_record(records[0])]
     return list(msgpack.unpackb(_joined(records), use_list=False, ext_hook=unpack_value))
 
 
@@ -75,6 +78,8 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     )
 
     def decode(records: Sequence[bytes]) -> list[Row]:
+        if len(records) == 1:  # It may be long.
+            return decode_records(records)
         try:
             return typed.decode(_joined(records))
         except msgspec.ValidationError:  # A record from before ADD COLUMN has fewer slots.
@@ -86,8 +91,14 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
 def encode_record(values: Row) -> bytes:
     """The record of the values by slot. Raises `ProgramLimitExceededError` if it exceeds `limits.MAX_ROW_BYTES`."""
     record = pack(values)
+    if len(record) <= LONG_BYTES:
+        return record
+    pause_if_due()
     if len(record) > MAX_ROW_BYTES:
-        raise ProgramLimitExceededError(f"a row of {len(record)} bytes is over the limit of {MAX_ROW_BYTES}")
+        raise ProgramLimitExceededError(
+            f"a row of {len(record)} bytes is over the limit of {MAX_ROW_BYTES}",
+            hint="Split the value into several rows.",
+        )
     return record
 
 

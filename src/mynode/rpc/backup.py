@@ -18,17 +18,19 @@ from mynode.backup.extraction import Extraction, KnownRanges
 from mynode.backup.format import Title
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ProtocolViolationError
-from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import LONG_BYTES, MAX_REQUEST_FRAME_BYTES
 from mynode.base.security.access import Access
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.bridge import in_asyncio
 from mynode.rpc.call import StreamCall, open_call
+from mynode.rpc.direct import send_long
 from mynode.rpc.generated.mynode.v1 import BackupPart, BackupRequest
 from mynode.rpc.http2 import BoundedStream
 from mynode.rpc.internals import stream_of
 from mynode.rpc.methods import BACKUP
 from mynode.rpc.protobuf import ProtoMessage
 
+_BLOCK_FIELD = 5
 _RANGES_AT_ONCE = 1_000
 """How many ranges of the last backup one message names."""
 
@@ -65,7 +67,9 @@ async def send_backup(
 
 async def _send(stream: Stream[BackupRequest, ProtoMessage], blocks: Iterator[bytes | None]) -> None:
     for block in blocks:
-        if block is not None:
+        if block is not None and len(block) > LONG_BYTES:
+            await in_asyncio(send_long(stream_of(stream), _BLOCK_FIELD, block))
+        elif block is not None:
             await in_asyncio(stream.send_message(BackupPart(block=block)))
         await trio.lowlevel.checkpoint()
 

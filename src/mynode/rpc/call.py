@@ -20,6 +20,7 @@ from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
+from mynode.base.limits import MAX_MESSAGE_BYTES
 from mynode.base.security.access import PLAIN, Access
 from mynode.base.security.certificates import name_of_node
 from mynode.base.security.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
@@ -204,7 +205,7 @@ class StreamCall(Generic[Request, Response]):
             self._end(error)
 
     async def _receive_all(self, stream: Stream[Request, Response]) -> None:
-        await buffer_of(stream_of(stream)).deliver(self._received.put, holds_back=True)
+        await buffer_of(stream_of(stream)).deliver(self._received.put, holds_back=True, most_bytes=MAX_MESSAGE_BYTES)
         # When this leaves the call, grpclib replaces it by the error in the trailing metadata, if there is one.
         raise StreamTerminatedError("the stream ended")
 

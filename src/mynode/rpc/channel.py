@@ -8,13 +8,14 @@ from contextlib import AsyncExitStack
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, NotProvenError
+from mynode.base.limits import MAX_TRANSACTION_BYTES
 from mynode.base.security.access import PLAIN, Access
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.methods import SESSION
 from mynode.rpc.operator import ask_status
 from mynode.rpc.protobuf import SESSION_BATCH, delimited, only_value
-from mynode.rpc.session_codec import MAX_REQUEST_BYTES, decode_replies, encode_request, pack_batches
+from mynode.rpc.session_codec import decode_replies, encode_request, pack_batches
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
 
 
@@ -63,7 +64,7 @@ class GrpcSessionStream:
             ConnectionFailedError: the stream is broken or was closed.
             SqlError: a request cannot be encoded (see `encode_request`); nothing was sent.
         """
-        for batch in pack_batches([encode_request(request) for request in requests], MAX_REQUEST_BYTES):
+        for batch in pack_batches([encode_request(request) for request in requests], MAX_TRANSACTION_BYTES):
             if not self._call.send_nowait(delimited(SESSION_BATCH, batch)):
                 await self._call.send(SessionFrame(batch=batch))
 

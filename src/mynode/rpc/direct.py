@@ -23,8 +23,9 @@ from grpclib.exceptions import GRPCError
 from grpclib.protocol import EventsProcessor, Stream
 
 from mynode.base.invariant import unreachable
-from mynode.base.limits import KIB, MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import KIB, LONG_BYTES, MAX_REQUEST_FRAME_BYTES
 from mynode.rpc.internals import count_received, count_sent, http2_of, transport_of
+from mynode.rpc.protobuf import DELIMITED, field_tag, varint
 
 PREFIX: Final = Struct(">?I")
 _FRAME: Final = Struct(">IBI")
@@ -64,6 +65,9 @@ class DirectBuffer:
         self._changed = asyncio.Event()
         self._take: Callable[[bytes], None] | None = None
         self._holds_back = False
+        self._is_taken = True
+        """Whether the reader has taken all complete messages. Then one that is longer than the window may come."""
+        self._most_bytes = MAX_REQUEST_FRAME_BYTES
         self._end: asyncio.Future[None] | None = None
 
     # --- called by grpclib ----------------------------------------------------------------------------------------
@@ -82,7 +86,7 @@ class DirectBuffer:
                 self._end.set_exception(error)
         if self._data or self._kept:
             self._tell_kept()
-        if self._end is not None and (not self._holds_back or self._end.done()):
+        if self._end is not None and (not self._holds_back or self._is_taken or self._end.done()):
             self.acknowledge()
 
     def eof(self) -> None:
@@ -111,19 +115,22 @@ class DirectBuffer:
 
     # --- called by MyNode -----------------------------------------------------------------------------------------
 
-    def deliver(self, take: Callable[[bytes], None], *, holds_back: bool) -> asyncio.Future[None]:
+    def deliver(
+        self, take: Callable[[bytes], None], *, holds_back: bool, most_bytes: int = MAX_REQUEST_FRAME_BYTES
+    ) -> asyncio.Future[None]:
         """From now on, call `take` with each complete message, including those that have arrived already.
 
         Args:
             take: must not wait. An exception ends the delivery.
             holds_back: acknowledge received bytes only when `acknowledge` is called, so that the flow control of HTTP/2
                 limits how many wait.
+            most_bytes: the limit for one message.
 
         Returns: a future that is done when the other side has ended the stream. It fails with the exception of `take`,
             or with a `GRPCError` for invalid messages. Cancelling it ends the delivery.
         """
         self._end = asyncio.get_running_loop().create_future()
-        self._take, self._holds_back = take, holds_back
+        self._take, self._holds_back, self._most_bytes = take, holds_back, most_bytes
         waiting = bytes(self._data)
         self._data.clear()
         self.add(waiting, 0)
@@ -138,6 +145,7 @@ class DirectBuffer:
 
     def acknowledge(self) -> None:
         """Allow the other side to send as many bytes as have arrived, once there are enough for a frame."""
+        self._is_taken = True
         if self._unacknowledged >= ACKNOWLEDGED_AT_ONCE:
             self._acknowledge(self.unacked_size())
 
@@ -156,19 +164,29 @@ class DirectBuffer:
             self._data += data
             if len(self._data) < self._wanted:
                 return
-            data = bytes(self._data)
-            self._data.clear()
+            if self._wanted > LONG_BYTES:  # A long message is copied only once.
+                message, data = (
+                    bytes(memoryview(self._data)[PREFIX.size : self._wanted]),
+                    bytes(self._data[self._wanted :]),
+                )
+                self._data.clear()
+                self._is_taken = False
+                take(message)
+            else:
+                data = bytes(self._data)
+                self._data.clear()
         start, self._wanted = 0, PREFIX.size
         while len(data) - start >= PREFIX.size:
             is_compressed, size = PREFIX.unpack_from(data, start)
             if is_compressed:
                 raise GRPCError(Status.UNIMPLEMENTED, "compressed messages are not supported")
-            if size > MAX_REQUEST_FRAME_BYTES:
-                check_size(size)
+            if size > self._most_bytes:
+                check_size(size, self._most_bytes)
             end = start + PREFIX.size + size
             if end > len(data):
                 self._wanted = end - start
                 break
+            self._is_taken = False
             take(data[start + PREFIX.size : end])
             start = end
         self._data += data[start:]
@@ -214,3 +232,14 @@ def send_nowait(stream: Stream, message: bytes) -> bool:
         return False
     transport_of(connection).write(_FRAME.pack(size << 8, 0, stream.id) + PREFIX.pack(False, len(message)) + message)
     return True
+
+
+async def send_long(stream: Stream, field: int, *parts: bytes) -> None:
+    """Send a message that has only this field of bytes, without copying the parts of its value.
+
+    The stream's headers must be sent, and nobody else may send meanwhile.
+    """
+    size = sum(map(len, parts))
+    head = bytes((field_tag(field, DELIMITED),)) + varint(size)
+    for part in (PREFIX.pack(False, len(head) + size) + head, *parts):
+        await stream.send_data(part)

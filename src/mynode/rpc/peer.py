@@ -9,6 +9,7 @@ from mynode.actors.plumbing.ports import NodeIdentity, PeerMessage, PeerStream
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId
+from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
 from mynode.base.measures import Measures
 from mynode.base.security.access import Access
 from mynode.base.security.certificates import Certificates
@@ -19,7 +20,7 @@ from mynode.rpc.generated.mynode.v1 import PeerFrame, StreamResponse
 from mynode.rpc.methods import PEER_STREAM
 from mynode.rpc.peer_codec import encode_peer_batch, encode_peer_messages
 from mynode.rpc.protobuf import PEER_BATCH, Encoded, delimited
-from mynode.rpc.session_codec import MAX_REQUEST_BYTES, pack_batches
+from mynode.rpc.session_codec import FRAME_OVERHEAD_BYTES, pack_batches
 
 
 class GrpcPeerTransport:
@@ -82,7 +83,7 @@ class _GrpcPeerStream:
 
     async def send(self, messages: Sequence[PeerMessage]) -> None:
         """See `PeerStream.send`. Uses several frames if one is too small."""
-        for batch in pack_batches(encode_peer_messages(messages), MAX_REQUEST_BYTES):
+        for batch in pack_batches(encode_peer_messages(messages), MAX_REQUEST_FRAME_BYTES - FRAME_OVERHEAD_BYTES):
             self._count(batch)
             await self._call.send(Encoded(delimited(PEER_BATCH, batch)))
 

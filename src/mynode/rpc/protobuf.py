@@ -35,6 +35,7 @@ class ProtoMessage(Protocol):
     def FromString(cls: type[M], data: bytes, /) -> M: ...
 
 
+Data = TypeVar("Data", bytes, memoryview)
 M = TypeVar("M", bound=ProtoMessage)
 
 
@@ -86,7 +87,7 @@ def _unless_default(field: int, value: int | bytes) -> bytes:
     return delimited(field, value) if isinstance(value, bytes) else bytes((field_tag(field, VARINT),)) + varint(value)
 
 
-def only_value(field: int, data: bytes) -> bytes | None:
+def only_value(field: int, data: Data) -> Data | None:
     """The value of a field, if the message has only that field, with bytes as its value; otherwise None."""
     if not data or data[0] != field << 3 | DELIMITED:
         return None

@@ -8,12 +8,13 @@ from grpclib.server import Stream
 
 from mynode.actors.plumbing.ports import ClientConnection
 from mynode.base.errors import ShuttingDownError
+from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES
 from mynode.rpc.bridge import in_asyncio, in_trio
-from mynode.rpc.direct import buffer_of, send_nowait
+from mynode.rpc.direct import buffer_of, send_long, send_nowait
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.internals import stream_of
 from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, delimited, only_value
-from mynode.rpc.session_codec import decode_requests, encode_reply, pack_batches
+from mynode.rpc.session_codec import decode_requests, encode_reply, pack_batch, pack_batches
 from mynode.session.api import StatementRequest
 
 
@@ -51,7 +52,7 @@ class SessionCall:
         except BaseException:  # The client has left during its login.
             self._connection.close()
             raise
-        reader = buffer_of(stream_of(self._stream)).deliver(self._read, holds_back=False)
+        reader = buffer_of(stream_of(self._stream)).deliver(self._read, holds_back=False, most_bytes=MAX_MESSAGE_BYTES)
         writer = in_trio(self._write)
         try:
             await asyncio.wait({reader, writer, self._stop}, return_when=asyncio.FIRST_COMPLETED)
@@ -74,7 +75,9 @@ class SessionCall:
             await asyncio.gather(reader, writer, return_exceptions=True)
 
     def _read(self, data: bytes) -> None:
-        requests = decode_requests(only_value(SESSION_BATCH, data) or self._codec.decode(data, SessionFrame).batch)
+        is_long = len(data) > LONG_BYTES
+        batch = only_value(SESSION_BATCH, memoryview(data)) if is_long else only_value(SESSION_BATCH, data)
+        requests = decode_requests(batch or self._codec.decode(data, SessionFrame).batch)
         self._unanswered += list(map(type, requests)).count(StatementRequest)
         self._connection.submit(requests)
 
@@ -87,7 +90,16 @@ class SessionCall:
                 await in_asyncio(self._stream.send_message(frame))
             elif not replies:
                 return
-            for batch in pack_batches([encode_reply(reply) for reply in replies]):
+            items, finals = [encode_reply(reply) for reply in replies], sum(reply.is_final for reply in replies)
+            del replies
+            if items and max(map(len, items)) > LONG_BYTES:
+                await self._send_long(items)
+            for batch in pack_batches(items):
                 if not send_nowait(stream_of(self._stream), delimited(SESSION_BATCH, batch)):
                     await in_asyncio(self._stream.send_message(SessionFrame(batch=batch)))
-            self._unanswered -= sum(reply.is_final for reply in replies)
+            self._unanswered -= finals
+
+    async def _send_long(self, items: list[bytes]) -> None:
+        """Send each item as a batch of its own, and remove it from the list."""
+        while items:
+            await in_asyncio(send_long(stream_of(self._stream), SESSION_BATCH, pack_batch((b"",)), items.pop(0)))

@@ -43,9 +43,9 @@ from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Natural
 from mynode.base.limits import (
+    MAX_MESSAGE_BYTES,
     MAX_PARAMETERS,
     MAX_REPLY_FRAME_BYTES,
-    MAX_REQUEST_FRAME_BYTES,
     MAX_SESSION_STATE_BYTES,
     MAX_SESSIONS,
 )
@@ -69,7 +69,7 @@ from mynode.values.packing import EXTENSION_TYPES, pack, unpack_value
 SESSION_ID_BYTES: Final = 16
 FRAME_OVERHEAD_BYTES: Final = 64
 """More than protobuf and the array's header add to the items of a frame."""
-MAX_REQUEST_BYTES: Final = MAX_REQUEST_FRAME_BYTES - FRAME_OVERHEAD_BYTES
+MAX_REQUEST_BYTES: Final = MAX_MESSAGE_BYTES - FRAME_OVERHEAD_BYTES
 """The largest encoded request that fits a frame."""
 
 _EXECUTE: Final = 1
@@ -180,7 +180,7 @@ def encode_request(request: SessionRequest) -> bytes:
     return encoded
 
 
-def decode_requests(batch: bytes) -> list[SessionRequest]:
+def decode_requests(batch: bytes | memoryview) -> list[SessionRequest]:
     """Decode the requests of one frame, in order; raises `ProtocolViolationError`."""
     try:
         return [_statement(sent, sent.parameters) for sent in _PLAIN_FRAME.decode(batch)]

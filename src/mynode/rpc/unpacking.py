@@ -9,7 +9,9 @@ import msgpack
 from mynode.base.errors import ProtocolViolationError
 
 
-def unpack_items(batch: bytes, ext_hook: Callable[[int, bytes], object] = msgpack.ExtType) -> tuple[object, ...]:
+def unpack_items(
+    batch: bytes | memoryview, ext_hook: Callable[[int, bytes], object] = msgpack.ExtType
+) -> tuple[object, ...]:
     """Unpack the array in a frame; raises `ProtocolViolationError`.
 
     Maps are refused, since no message contains one: an empty map takes one byte in the frame, but 90 bytes of memory.

@@ -34,11 +34,12 @@ from itertools import chain, count
 from random import Random
 from typing import Final
 
-from mynode.base.errors import SessionForgottenError
+from mynode.base.errors import MyNodeError, OutcomeUnknownError, SessionForgottenError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_INDEXED_AT_ONCE
+from mynode.base.remote_errors import RemoteError
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, SerializationFailureError, SqlError
 from mynode.machine.outcomes import Committed, Refused, stored_outcome
 from mynode.mvcc.keyspace import CATALOG
@@ -61,13 +62,25 @@ from mynode.transactions.guards import Guard
 
 _MOST_DEADLOCKS: Final = 10
 """A statement that is chosen to end a deadlock runs again, unless that keeps happening."""
+_ROWS_LOST: Final = "the statement was committed, but not all the rows that it returns have reached the client"
+_ROWS_LOST_HINT: Final = "Do not run it again. Query the table for its rows."
 
 
 class _Done(Frozen):
-    """The result of a statement that this session has run itself, at this version. A committed one is one reply."""
+    """The result of a statement that this session has run itself, at this version. A `WriteResult` is one reply."""
 
     result: WriteResult | Collected
     version: Version
+    has_committed: bool = False
+
+
+def _stored(answer: Collected | SqlError) -> tuple[WriteResult | Collected | SqlError, bytes]:
+    """The answer, and what a retry gets from the outcome table."""
+    if isinstance(answer, SqlError):
+        return answer, encode_result(answer)
+    if (found := answer.at_once()) is not None:
+        return found
+    return answer, encode_result(RemoteError(_ROWS_LOST, sqlstate="08007", hint=_ROWS_LOST_HINT))
 
 
 class Autocommit:
@@ -112,11 +125,21 @@ class Autocommit:
             if isinstance(outcome.result, WriteResult):
                 yield runner.done(request, outcome.result, outcome.version)
             else:
-                yield from runner.send(request, outcome.version, outcome.result.columns, outcome.result.again())
+                yield from self._send(request, outcome.result, outcome.version, has_committed=outcome.has_committed)
             return
         if isinstance(outcome, Committed) and outcome.replayed:
             runner.data.last_numbers.clear()  # A stored outcome does not say which numbers it took.
         yield runner.final(request, outcome)
+
+    def _send(
+        self, request: StatementRequest, result: Collected, version: Version, *, has_committed: bool
+    ) -> Steps[None]:
+        try:
+            yield from self._runner.send(request, version, result.columns, result.again())
+        except MyNodeError as error:
+            if not has_committed:
+                raise
+            raise OutcomeUnknownError(f"{_ROWS_LOST}: {error.message}", hint=_ROWS_LOST_HINT) from error
 
     def _settle(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
         """Run the statement until it has an outcome."""
@@ -191,27 +214,24 @@ class Autocommit:
             # One transaction is much faster, but it must lock the table if somebody has written to it meanwhile.
             is_concurrent = isinstance(tree, ast.CreateIndex) and tree.is_concurrent
             transaction.notes.builds_online = is_concurrent or write.runs > 1 or transaction.writes.files is None
-        result = self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
-        if result.batches and (transaction.writes or write.is_retry):
-            result.at_once()  # A result that cannot be stored fails before its statement locks anything.
-        return result
+        return self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
 
     def _propose(
         self, write: Write, coordinator: Coordinator, answer: Collected | SqlError
     ) -> Steps[_Done | Committed | Refused | None]:
         transaction = coordinator.transaction
         self._runner.before_commit(transaction)
-        result = answer if isinstance(answer, SqlError) else answer.at_once()
+        result, stored = _stored(answer)
         newest = yield from open_view(OpenView(transaction.version))
         outcome: object = None
         if coordinator.level is not Level.SERIALIZABLE or Guard(transaction.version, transaction.reads).holds(newest):
             try:
-                outcome = yield from coordinator.commit(write.submission, encode_result(result), waits=False)
+                outcome = yield from coordinator.commit(write.submission, stored, waits=False)
             except SerializationFailureError as error:
                 if isinstance(error, DeadlockError):
                     raise
-        if isinstance(outcome, Committed) and not outcome.replayed and isinstance(result, WriteResult):
-            return _Done(result, outcome.version)
+        if isinstance(outcome, Committed) and not outcome.replayed and not isinstance(result, SqlError):
+            return _Done(result, outcome.version, has_committed=True)
         if isinstance(outcome, Committed | Refused):
             return outcome
         write.touched = {

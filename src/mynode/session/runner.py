@@ -15,6 +15,7 @@ from typing import Final, TypeVar
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
+from mynode.base.limits import MAX_STORED_RESULT_BYTES
 from mynode.base.sql_errors import ReadOnlyTransactionError, SqlError
 from mynode.machine.outcomes import Committed, Refused
 from mynode.mvcc.keyspace import FIRST_DATABASE
@@ -43,7 +44,7 @@ from mynode.session.databases import change_databases
 from mynode.session.effects import Emit, OpenFreshView, OpenView
 from mynode.session.repeated import repeated
 from mynode.session.settings import shown_columns
-from mynode.session.steps import Steps, WriteResult, decode_result, open_view
+from mynode.session.steps import Steps, WriteResult, decode_result, encode_result, open_view
 from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
@@ -51,9 +52,11 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.allowance import allowance
-from mynode.sql.execution.context import Execution, ExecutionContext, Memory
+from mynode.sql.execution.context import Execution, ExecutionContext
+from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
+from mynode.values.sizes import has_long_value
 from mynode.values.types import SqlType, python_types
 
 T = TypeVar("T")
@@ -62,24 +65,29 @@ _LEVELS: Final = {level.value: level for level in Level}
 _IDLE: Final = TransactionStatus.IDLE
 _STRONGEST: Final = Level.SERIALIZABLE
 
+_MOST_STORED_MEMORY_BYTES: Final = 32 * MAX_STORED_RESULT_BYTES
+"""Rows that take more memory certainly do not fit into the outcome table."""
+
 
 class Collected(Frozen):
     """The whole result of a statement, in the batches in which it can be sent."""
 
     completion: Completion
     columns: tuple[ColumnInfo, ...] = ()
-    batches: Sequence[list[Row]] = ()
+    batches: KeptBatches | tuple[()] = ()
 
     def again(self) -> Execution:
         """An execution that returns this result."""
         yield from self.batches
         return self.completion
 
-    def at_once(self) -> WriteResult:
-        """The result for the outcome table. Raises `ProgramLimitExceededError` if it is too large for that."""
+    def at_once(self) -> tuple[WriteResult, bytes] | None:
+        """The result, and its form in the outcome table; None if it is too large for that."""
+        if self.batches and self.batches.size_bytes > _MOST_STORED_MEMORY_BYTES:
+            return None
         result = WriteResult(self.completion, self.columns, [row for batch in self.batches for row in batch])
-        result.check_size()
-        return result
+        encoded = encode_result(result)
+        return None if result.rows and len(encoded) > MAX_STORED_RESULT_BYTES else (result, encoded)
 
 
 class Runner:
@@ -317,6 +325,9 @@ class Runner:
                 yield Emit(StatementReply(self.session_id, request.sequence, version, columns=columns, rows=held))
                 columns = None
             held = batch
+            if has_long_value(batch):  # Two of them would be in memory at once.
+                yield Emit(StatementReply(self.session_id, request.sequence, version, columns=columns, rows=held))
+                columns, held, batch = None, [], []
         yield Emit(self.last_reply(request, version, columns, held, completion))
 
     def collect(
@@ -334,14 +345,12 @@ class Runner:
             catalog = self._engine.catalog(transaction)
             return Collected(change_databases(transaction, parsed.control, catalog).completion)
         run, prepared = self._started(request, parsed, transaction, now)
-        batches: list[list[Row]] = []
-        memory = Memory()
+        batches = KeptBatches()
         while True:
             try:
-                batches.append(next(run))
+                batches.add(next(run))
             except StopIteration as stop:
                 return Collected(stop.value, prepared.columns, batches)
-            memory.keep(batches[-1])
 
     def explained(self, text: str, view: ReadView) -> list[str]:
         """The lines of EXPLAIN for a statement whose parameters are not known. Raises an `SqlError`."""

@@ -16,7 +16,7 @@ from typing import Final
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
-from mynode.base.limits import SHORT_STATEMENT_CHARS
+from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
@@ -166,7 +166,7 @@ class Session:
         """Show the statement to other sessions."""
         backend, locks = self.data.backend, self.data.locks
         locks.sequence, locks.timeout_ms = request.sequence, self.data.state.settings.lock_timeout_ms
-        backend.sql, backend.is_running = request.sql, True
+        backend.sql, backend.is_running = request.sql[:LONG_BYTES], True
 
     def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
         """Count the statement that has begun. `sqlstate` is its error code, if it failed."""

@@ -10,9 +10,8 @@ import msgpack
 
 from mynode.base.errors import ErrorSubject, MyNodeError, OutcomeUnknownError, QueryCanceledError
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_STORED_RESULT_BYTES
 from mynode.base.remote_errors import RemoteError, error_from_wire
-from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
+from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed, Conflicted, Outcome, Refused
 from mynode.mvcc.readset import ReadSet
@@ -60,14 +59,6 @@ class WriteResult(Frozen):
     completion: Completion
     columns: tuple[ColumnInfo, ...] = ()
     rows: tuple[Row, ...] | list[Row] = ()
-
-    def check_size(self) -> None:
-        """Check that the outcome table can store the result. Raises `ProgramLimitExceededError`."""
-        if self.rows and len(encode_result(self)) > MAX_STORED_RESULT_BYTES:
-            raise ProgramLimitExceededError(
-                f"the rows returned are over the limit of {MAX_STORED_RESULT_BYTES} bytes",
-                hint="Return fewer rows, or run it in a transaction.",
-            )
 
 
 def store_error(

@@ -37,7 +37,7 @@ from typing import Final, TypeAlias
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant, unreachable
-from mynode.base.limits import KEPT_CATALOGS, PLAN_CACHE_ENTRIES
+from mynode.base.limits import KEPT_CATALOGS, LONG_BYTES, PLAN_CACHE_ENTRIES
 from mynode.base.pausing import with_pauses
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError, StatementTooComplexError, UndefinedColumnError
@@ -397,7 +397,9 @@ def _locks_rows(text: str, tree: ast.Statement) -> bool:
     """Whether running the statement involves FOR UPDATE or the like."""
     if isinstance(tree, ast.Explain) and not tree.options.analyze:
         return False
-    return "for" in text.lower() and any(isinstance(node, ast.Locking) for node in ast.walk(tree))
+    return (len(text) > LONG_BYTES or "for" in text.lower()) and any(
+        isinstance(node, ast.Locking) for node in ast.walk(tree)
+    )
 
 
 def _is_read_only(tree: ast.Statement) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import groupby
+from itertools import chain, groupby
 from typing import Final
 
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError
@@ -32,6 +32,7 @@ from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
 from mynode.mvcc.overlay import published_key
 from mynode.mvcc.writeset import Write, WriteSet
 from mynode.transactions.effects import OpenView, Steps, open_view, propose_command
+from mynode.values.portions import portions
 
 _MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
 """Writes of this size fit into one entry, whatever the transaction has read and returns."""
@@ -49,7 +50,7 @@ def needs_staging(writes: WriteSet) -> bool:
 def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     """Stage the rows and index entries. An outcome means that this failed; so does an error."""
     staging = entries = 0
-    for portion in _portions(writes.chunks(ROWS, COUNTERS) or ()):
+    for portion in chain.from_iterable(map(_in_pieces, _portions(writes.chunks(ROWS, COUNTERS) or ()))):
         outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, portion))
         if not isinstance(outcome, Committed):
             return outcome
@@ -63,6 +64,14 @@ def _portions(chunks: Iterable[WriteChunk]) -> Iterator[tuple[Write, ...]]:
     for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > STAGED_ENTRY_BYTES):
         for keys, values in group if is_long else gathered(group, STAGED_ENTRY_WRITES, STAGED_ENTRY_BYTES):
             yield tuple(zip(keys, values, strict=True))
+
+
+def _in_pieces(portion: tuple[Write, ...]) -> Iterable[tuple[Write, ...]]:
+    """The portion itself or, if it is a single long write, one for each piece of its value."""
+    key, value = portion[0]
+    if value is None or len(value) <= STAGED_ENTRY_BYTES:
+        return (portion,)
+    return (((key, piece),) for piece in portions(value, STAGED_ENTRY_BYTES))
 
 
 def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:

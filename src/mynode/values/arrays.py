@@ -18,7 +18,7 @@ from decimal import Decimal
 from math import prod
 from typing import Any, Final, TypeAlias
 
-from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_ROW_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -35,7 +35,7 @@ from mynode.values.types import Value
 Array: TypeAlias = tuple[Any, ...]
 
 MAX_DIMENSIONS: Final = 6
-MAX_ELEMENTS: Final = MAX_ROW_BYTES // 4
+MAX_ELEMENTS: Final = MAX_ARRAY_ELEMENTS
 _SHORT_NUMERIC_BYTES: Final = Decimal().__sizeof__()
 _FEW: Final = 1_000
 _TOKEN: Final = re.compile(

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Final
 
+from mynode.base.limits import LONG_BYTES, PORTION
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.values.portions import change, joined, portions, unescape
 from mynode.values.styles import styles
@@ -22,7 +25,13 @@ def parse_bytes(text: str) -> bytes | None:
 
     Raises `InvalidParameterValueError` for invalid digits after `\\x`, and `ProgramLimitExceededError`.
     """
-    return from_hexadecimal(text[2:]) if text.startswith("\\x") else from_escaped(text)
+    if not text.startswith("\\x"):
+        return from_escaped(text)
+    if len(text) > LONG_BYTES:
+        with suppress(ValueError):  # White space can shift the pairs across the borders of the portions.
+            starts = with_pauses(range(2, len(text), PORTION))
+            return joined((bytes.fromhex(text[start : start + PORTION]) for start in starts), b"")
+    return from_hexadecimal(text[2:])
 
 
 def format_bytes(value: bytes) -> str:

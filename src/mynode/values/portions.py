@@ -3,8 +3,8 @@
 One call of a method of `str` or `bytes` blocks the whole process: up to a second for the longest texts. On a portion it
 takes at most a few milliseconds. A short value is one portion, and costs nearly nothing more.
 
-No result is longer than a row can be, 4 MiB, so that no statement fills the memory. (Only the text form of bytes can be
-twice as long.) The length is checked before the memory is allocated.
+No result is longer than a row can be, 65 MiB, so that no statement fills the memory. (Only the text form of bytes can
+be twice as long.) The length is checked before the memory is allocated.
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from msgspec.msgpack import Ext
 
+from mynode.base.limits import LONG_BYTES
 from mynode.values.citext import Citext
 from mynode.values.documents import Json, Jsonb
 from mynode.values.ranges import Multirange
@@ -47,3 +48,12 @@ def value_bytes(value: Any) -> int:
         return memoryview(value.data).nbytes
     size: int = value.__sizeof__()
     return size
+
+
+def has_long_value(rows: Sequence[Row]) -> bool:
+    """Whether this batch is a row with a value of more than `LONG_BYTES`. Results have such rows one by one."""
+    if len(rows) == 1:
+        for value in rows[0]:
+            if value.__sizeof__() > LONG_BYTES:
+                return True
+    return False

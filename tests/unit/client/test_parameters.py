@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import MAX_PARAMETERS, MAX_STATEMENT_BYTES, MAX_TRANSACTION_BYTES
+from mynode.base.limits import MAX_PARAMETERS
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     DatatypeMismatchError,
@@ -186,11 +186,14 @@ def test_size_is_about_the_encoded_one() -> None:
         ("SELECT", (datetime.max.replace(tzinfo=timezone(-timedelta(hours=1))),), DatetimeOverflowError),
         ("SELECT", ("\ud800",), CharacterNotInRepertoireError),
         ("SELECT \ud800", (), CharacterNotInRepertoireError),
-        ("x" * (MAX_STATEMENT_BYTES + 1), (), ProgramLimitExceededError),
+        ("x" * 1_001, (), ProgramLimitExceededError),
         ("SELECT", (None,) * (MAX_PARAMETERS + 1), ProgramLimitExceededError),
-        ("SELECT", (b"x" * (MAX_TRANSACTION_BYTES + 1),), ProgramLimitExceededError),
+        ("SELECT", (b"x" * 995,), ProgramLimitExceededError),
     ],
 )
-def test_what_cannot_be_sent_is_refused(sql: str, parameters: tuple[object, ...], expected: type[MyNodeError]) -> None:
+def test_what_cannot_be_sent_is_refused(
+    sql: str, parameters: tuple[object, ...], expected: type[MyNodeError], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("mynode.client.parameters.MAX_STATEMENT_BYTES", 1_000)
     with pytest.raises(expected):
         checked(sql, parameters)

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.errors import ErrorSubject, ProtocolViolationError
-from mynode.base.limits import MAX_PARAMETERS, MAX_REQUEST_FRAME_BYTES
+from mynode.base.limits import MAX_MESSAGE_BYTES, MAX_PARAMETERS
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
 from mynode.rpc.session_codec import (
     decode_replies,
@@ -171,7 +171,7 @@ def test_what_cannot_be_sent_is_said_before() -> None:
     with pytest.raises(InvalidParameterValueError):
         encode_request(statement("SELECT ?", cast(Value, object())))
     with pytest.raises(ProgramLimitExceededError):
-        encode_request(statement("SELECT ?", bytes(MAX_REQUEST_FRAME_BYTES)))
+        encode_request(statement("SELECT ?", bytes(MAX_MESSAGE_BYTES)))
 
 
 def test_batches_are_bounded_and_a_large_item_goes_alone() -> None:

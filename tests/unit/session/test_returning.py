@@ -6,7 +6,6 @@ import pytest
 
 from mynode.base.errors import OutcomeUnknownError
 from mynode.base.limits import MAX_STORED_RESULT_BYTES
-from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.session.api import ColumnInfo
 from tests.support.sql_sessions import SessionDatabase
 
@@ -50,12 +49,11 @@ def test_rows_after_a_conflict_are_those_of_the_attempt_that_commits(database: S
     assert other.answer("COMMIT").error is not None
 
 
-def test_too_many_rows_to_keep_change_nothing(database: SessionDatabase) -> None:
+def test_rows_that_are_too_many_to_keep_are_sent_but_not_for_a_retry(database: SessionDatabase) -> None:
     session = database.session()
     session.execute(INSERT)
-    text = "x" * (MAX_STORED_RESULT_BYTES // 2)
-    with pytest.raises(ProgramLimitExceededError, match="rows returned"):
-        session.execute(f"UPDATE t SET name = '{text}' RETURNING name, name")
-    assert session.execute("SELECT name FROM t") == [("one",), (None,)]
-    session.execute("BEGIN")
-    assert len(session.execute(f"UPDATE t SET name = '{text}' RETURNING name, name")) == 2
+    text, sql = "x" * (MAX_STORED_RESULT_BYTES // 2), "UPDATE t SET name = ? RETURNING name, name"
+    assert session.execute(sql, text) == [(text, text)] * 2
+    retried = session.answer(sql, text, is_retry=True)
+    assert retried.error is not None
+    assert "was committed" in retried.error.message

@@ -233,7 +233,9 @@ def test_large_rows_make_small_batches(type_name: str, value: Value) -> None:
     assert max(sizes) <= 4
 
 
-def test_a_row_that_fits_no_message_is_an_error() -> None:
+def test_a_row_that_fits_no_message_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mynode.sql.execution.output.MAX_ROW_BYTES", 4_100_000)
+    monkeypatch.setattr("mynode.sql.execution.output.MAX_RESULT_ROW_BYTES", 8_200_000)
     database = SqlDatabase()
     database.execute("CREATE TABLE big (id INTEGER PRIMARY KEY, value TEXT)")
     database.execute("INSERT INTO big VALUES (1, $1)", ("x" * 4_000_000,))

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.limits import MIB
 from mynode.base.pausing import Pause, paced
 from mynode.sql.functions.registry import FUNCTIONS
 from tests.support.examples import IS_SOAK
@@ -56,7 +56,7 @@ def blocks(session: LocalSession, sql: str, errors: Sequence[str] = (), times: i
 
 def test_every_function_pauses() -> None:
     session = SessionDatabase().session()
-    calls = [f"SELECT {call} IS NULL" for call in largest_calls(Random(1), MAX_ROW_BYTES, 1)]
+    calls = [f"SELECT {call} IS NULL" for call in largest_calls(Random(1), 4 * MIB, 1)]
     assert len(calls) > len({function.name for function in FUNCTIONS})
     assert [sql for sql in calls[:: 1 if IS_SOAK else 11] if blocks(session, sql, BY_ARGUMENTS)] == []
 
@@ -105,6 +105,6 @@ def test_long_literals_are_read_with_pauses(name: str) -> None:
 
 
 def test_work_without_pauses_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.values.portions.PORTION", MAX_ROW_BYTES)
+    monkeypatch.setattr("mynode.values.portions.PORTION", 4 * MIB)
     session = SessionDatabase().session()
     assert blocks(session, "SELECT translate(repeat('é', 4000000), 'a', 'b') IS NULL", times=2)

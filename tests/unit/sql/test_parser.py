@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from mynode.base.limits import MAX_NESTING, MAX_PARAMETERS, MAX_STATEMENT_BYTES
+from mynode.base.limits import MAX_NESTING, MAX_PARAMETERS
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlSyntaxError, StatementTooComplexError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.caret import caret
@@ -185,12 +185,13 @@ def test_a_caller_deep_in_the_stack_gets_a_typed_error() -> None:
         from_depth(750)
 
 
-def test_the_size_of_a_statement_is_bounded_in_bytes() -> None:
-    parse("SELECT '" + "a" * (MAX_STATEMENT_BYTES - 9) + "'")
+def test_the_size_of_a_statement_is_bounded_in_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mynode.sql.syntax.parser.MAX_STATEMENT_BYTES", 1_000)
+    parse("SELECT '" + "a" * 991 + "'")
     with pytest.raises(ProgramLimitExceededError):
-        parse("SELECT '" + "a" * (MAX_STATEMENT_BYTES - 8) + "'")
+        parse("SELECT '" + "a" * 992 + "'")
     with pytest.raises(ProgramLimitExceededError):
-        parse("SELECT '" + "é" * (MAX_STATEMENT_BYTES // 2) + "'")
+        parse("SELECT '" + "é" * 500 + "'")
 
 
 def test_the_number_of_parameters_is_bounded() -> None:

@@ -24,6 +24,7 @@ from mynode.session.api import (
     StatementRequest,
 )
 from mynode.session.signals import Signal, size_of
+from mynode.values.sizes import has_long_value
 
 REFUSALS: Final = 1_024
 """If a client does not read, at most this many refusals wait; then the connection is closed."""
@@ -96,6 +97,8 @@ class FrontConnection:
         self._replies, self._outbox = trio.open_memory_channel[StatementReply | None](CONNECTION_OUTBOX_REPLIES)
         self._parts = trio.Semaphore(CONNECTION_OUTBOX_PARTS)
         """The remaining room in the queue for partial replies."""
+        self._until_taken = trio.lowlevel.ParkingLot()
+        """The sessions that have queued a long row. They read no further one meanwhile."""
         self._refused: list[StatementReply] = []
         self.overflow: list[StatementReply] = []
         self._members: KnownMembers | None = None
@@ -138,6 +141,7 @@ class FrontConnection:
             refused, self._refused, self.overflow = self.overflow + self._refused, [], []
             replies = [reply for reply in batch if reply is not None]
             if self._parts.value < CONNECTION_OUTBOX_PARTS:
+                self._until_taken.unpark_all()
                 for reply in replies:
                     if not reply.is_final:
                         self._parts.release()
@@ -210,6 +214,8 @@ class FrontConnection:
         except BaseException:
             self._parts.release()
             raise
+        if has_long_value(reply.rows) and self._outbox.statistics().current_buffer_used:
+            await self._until_taken.park()
 
     def tell(self, members: KnownMembers) -> None:
         """Tell the client about the cluster's members. If it does not read, only the newest news is kept."""
@@ -252,3 +258,4 @@ class FrontConnection:
         self._closed = True
         self._end_diversion()
         self._replies.close()
+        self._until_taken.unpark_all()

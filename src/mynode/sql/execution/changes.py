@@ -19,7 +19,7 @@ from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
-from mynode.sql.execution.output import Returning
+from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck
 from mynode.sql.execution.spool import Backlog
 from mynode.sql.plan.result import Completion
@@ -41,12 +41,11 @@ class Target(Frozen):
     foreign_keys: ForeignKeys | None
 
 
-def finish(consequences: Consequences | None, returning: Returning | None, returned: list[Row]) -> Iterator[list[Row]]:
+def finish(consequences: Consequences | None, returned: KeptBatches) -> Iterator[list[Row]]:
     """Finish a statement that changed rows: check foreign keys, then return the rows of RETURNING."""
     if consequences is not None:
         consequences.settle()
-    if returning is not None:
-        yield from returning.batches(returned)
+    yield from returned
 
 
 def insert(target: Target, source: Batches, returning: Returning | None) -> Execute:
@@ -62,7 +61,7 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         row_id = None if has_key else rows.row_ids(transaction, microseconds(context.now))
         count = 0
-        returned: list[Row] = []
+        returned = KeptBatches()
         for given in source(context):
             batch = check(given, context)
             for row in batch:
@@ -76,8 +75,8 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
                 if consequences is not None:
                     consequences.inserted(table_id, key, row)
             if returning is not None:
-                returned += returning.of(batch, context)
-        yield from finish(consequences, returning, returned)
+                returning.add(returned, batch, context)
+        yield from finish(consequences, returned)
         return Completion(f"INSERT 0 {count}", count)
 
     return run
@@ -101,7 +100,7 @@ def update(
         transaction = context.transaction
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         count = 0
-        returned: list[Row] = []
+        returned = KeptBatches()
         unplaced = Backlog(context.memory)
         for given in source(context):
             count += len(given)
@@ -118,12 +117,12 @@ def update(
                 elif late := rows.update(transaction, key, row):
                     unplaced.append((*row, key, sum([bits[index] for index in late])))
             if returning is not None:
-                returned += returning.of(batch, context)
+                returning.add(returned, batch, context)
         if in_merge and context.unsettled is not None:
             context.unsettled.insert(0, partial(_place, rows, transaction, unplaced))
         elif unplaced:
             _place(rows, transaction, unplaced)
-        yield from finish(consequences, returning, returned)
+        yield from finish(consequences, returned)
         return Completion(f"UPDATE {count}", count)
 
     return run
@@ -155,7 +154,7 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
         transaction = context.transaction
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         count = 0
-        returned: list[Row] = []
+        returned = KeptBatches()
         for batch in source(context):
             count += len(batch)
             for row_and_key in batch:
@@ -164,8 +163,8 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
                 if consequences is not None:
                     consequences.deleted(table_id, row_and_key[:width])
             if returning is not None:
-                returned += returning.of(batch, context)
-        yield from finish(consequences, returning, returned)
+                returning.add(returned, batch, context)
+        yield from finish(consequences, returned)
         return Completion(f"DELETE {count}", count)
 
     return run

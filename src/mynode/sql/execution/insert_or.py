@@ -13,7 +13,7 @@ from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.changes import Target, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
-from mynode.sql.execution.output import Returning
+from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
@@ -41,7 +41,7 @@ def insert_or(
         consequences = None if target.foreign_keys is None else target.foreign_keys.begin(context)
         touched = KeySet(transaction.writes)
         count = 0
-        returned: list[Row] = []
+        returned = KeptBatches()
         for batch in source(context):
             written: list[Row] = []
             for row in check(batch, context):
@@ -69,8 +69,8 @@ def insert_or(
                             consequences.updated(rows.table.id, key, old, new)
             count += len(written)
             if returning is not None:
-                returned += returning.of(written, context)
-        yield from finish(consequences, returning, returned)
+                returning.add(returned, written, context)
+        yield from finish(consequences, returned)
         return Completion(f"INSERT 0 {count}", count)
 
     return run

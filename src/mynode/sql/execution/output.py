@@ -3,14 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from mynode.base.limits import BYTES_PER_BATCH, MAX_RESULT_ROW_BYTES, MAX_ROW_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
-from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, RowsOf, in_batches
+from mynode.sql.execution.context import (
+    Batches,
+    Execute,
+    Execution,
+    ExecutionContext,
+    Memory,
+    PerRow,
+    RowsOf,
+)
+from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Completion
-from mynode.values.sizes import value_bytes
+from mynode.values.sizes import estimated_bytes, value_bytes
 from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType
 
 
@@ -64,6 +74,41 @@ def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
     return run
 
 
+class KeptBatches:
+    """Batches of a result that cannot be sent yet. Beyond `work_mem`, they wait in a temporary file.
+
+    Small batches are joined, so that a statement which changes its rows one by one does not send them so.
+    """
+
+    __slots__ = ("_last", "_last_bytes", "_spool", "size_bytes")
+
+    def __init__(self) -> None:
+        self._spool: Spool[list[Row]] | None = None
+        self._last: list[Row] = []
+        self._last_bytes = self.size_bytes = 0
+
+    def __bool__(self) -> bool:
+        return bool(self._last)
+
+    def __iter__(self) -> Iterator[list[Row]]:
+        return chain(self._spool or (), [self._last] if self._last else ())
+
+    def add(self, batch: list[Row]) -> None:
+        """Raises the errors of `Spool.add`."""
+        if not batch:
+            return
+        size_bytes = estimated_bytes(batch)
+        if self._last and (
+            len(self._last) + len(batch) > ROWS_PER_BATCH or self._last_bytes + size_bytes > BYTES_PER_BATCH
+        ):
+            self._spool = Spool(Memory()) if self._spool is None else self._spool
+            self._spool.add((self._last,), self._last_bytes)
+            self._last, self._last_bytes = [], 0
+        self._last += batch
+        self._last_bytes += size_bytes
+        self.size_bytes += size_bytes
+
+
 class Returning:
     """RETURNING: the rows that a statement returns for its changed rows.
 
@@ -80,16 +125,14 @@ class Returning:
         self._compute = compute
         self._long = long_ordinals(columns)
 
-    def of(self, rows: Sequence[Row], context: ExecutionContext) -> list[Row]:
-        """The rows to return for these changed rows. Raises `QueryMemoryError`."""
-        returned = self._compute(rows, context)
-        context.memory.keep(returned)
-        return returned
+    def add(self, returned: KeptBatches, rows: Sequence[Row], context: ExecutionContext) -> None:
+        """Keep the rows to return for these changed rows.
 
-    def batches(self, returned: list[Row]) -> Iterator[list[Row]]:
-        """The returned rows in batches. Raises `ProgramLimitExceededError` for a row that is too large."""
-        for batch in in_batches(returned):
-            yield from _sized(batch, self._long)
+        Raises `ProgramLimitExceededError` for a row that is too large, and the errors of `KeptBatches.add`.
+        """
+        if rows:
+            for batch in _sized(self._compute(rows, context), self._long):
+                returned.add(batch)
 
 
 def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:

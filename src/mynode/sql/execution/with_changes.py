@@ -17,6 +17,7 @@ from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.changes import merged_twice
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
+from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
 from mynode.sql.plan.explain import Measure
 from mynode.sql.plan.result import Completion
@@ -37,6 +38,7 @@ def with_changes(changes: Sequence[tuple[int, Step]], statement: Step, *, is_que
         _begin(context)
         for column, step in changes:
             returned, _ = _finished(step, context)
+            context.memory.take(returned.size_bytes)
             context.outer[column] = (FoundRows([row for batch in returned for row in batch]),)
         if is_query:
             _settle(context)
@@ -93,15 +95,15 @@ def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
     return run
 
 
-def _finished(step: Step, context: ExecutionContext) -> tuple[list[list[Row]], Completion]:
-    """Run a change to its end. Returns its RETURNING rows, which are counted against the memory limit."""
+def _finished(step: Step, context: ExecutionContext) -> tuple[KeptBatches, Completion]:
+    """Run a change to its end. Returns its RETURNING rows."""
     node, execute = step
-    returned: list[list[Row]] = []
+    returned = KeptBatches()
     execution = execute(context)
     started_s = context.stopwatch()
     while True:
         try:
-            returned.append(next(execution))
+            returned.add(next(execution))
         except StopIteration as ended:
             completion: Completion = ended.value
             context.measures[node] = Measure(completion.rows_affected, 1, context.stopwatch() - started_s)

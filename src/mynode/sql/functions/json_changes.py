@@ -13,7 +13,7 @@ from functools import cache, partial
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.limits import MAX_ARRAY_ELEMENTS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -317,7 +317,7 @@ def _set_lax(
 
 
 def _nulls(count: int) -> list[str]:
-    if count > MAX_ROW_BYTES // len("null"):
+    if count > MAX_ARRAY_ELEMENTS:
         too_long()
     return ["null"] * max(count, 0)
 

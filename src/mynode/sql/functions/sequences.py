@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final, Protocol
 
 from mynode.base.errors import OperationRefusedError
+from mynode.base.limits import LONG_BYTES
 from mynode.base.sql_errors import (
     InsufficientPrivilegeError,
     InvalidParameterValueError,
@@ -181,7 +182,6 @@ _NAMES: Final = frozenset(function.name for function in _CHANGING) | {"pg_notify
 
 def calls_sequence(text: str, tree: ast.Statement) -> bool:
     """Whether the statement calls `nextval`, `setval` or `pg_notify`. Then even a query changes something."""
-    lowered = text.lower()
-    if not any(name in lowered for name in _NAMES):
+    if len(text) <= LONG_BYTES and not any(map(text.lower().__contains__, _NAMES)):
         return False  # the fast path for nearly all statements
     return any(isinstance(node, ast.FunctionCall) and node.name in _NAMES for node in ast.walk(tree))

@@ -33,7 +33,7 @@ from mynode.sql.execution.changes import finish, microseconds
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
-from mynode.sql.execution.output import Returning
+from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import failing_row
 from mynode.sql.functions.function import Function
 from mynode.sql.partitions.inheritance import counterpart, inherited_trigger, origin
@@ -367,14 +367,14 @@ def change(
         running.begin(event)
         if clause is not None and clause.update is not None:
             running.begin("UPDATE")
-        count, returned = 0, list[Row]()
+        count, returned = 0, KeptBatches()
         for given, records in batches:
             done = list(written(running, given, records))
             count += len(done)
             if returning is not None:
-                returned += returning.of(done, context)
+                returning.add(returned, done, context)
         running.settle()
-        yield from finish(None, returning, returned)
+        yield from finish(None, returned)
         return Completion(f"INSERT 0 {count}" if event == "INSERT" else f"{event} {count}", count)
 
     return run

@@ -145,13 +145,13 @@ class ChangePlanner:
             for ordinal, column in enumerate(table.columns)
             if column.identity not in (None, Identity.SERIAL) and statement.overriding is ast.Overriding.USER_VALUE
         }
-        if isinstance(source, ast.Query):
-            source_plan = self._queries.open_query(source)
+        if isinstance(source, ast.Query | ast.ConstantRows):
+            source_plan, found = self._source_of_insert(source, [table.columns[target] for target in targets])
             _check_width(len(source_plan.columns), targets, statement)
             given: dict[int, Expression] = {
                 target: self._assigned_column(table.columns[target], value, source.position)
-                for target, value in zip(targets, column_values(source_plan, self._parameters), strict=False)
-                if target not in ignored
+                for target, value in zip(targets, found, strict=False)
+                if target not in ignored and value is not None
             }
             for target in given:
                 _refuse_generated(table.columns[target], statement, source.position)
@@ -175,6 +175,17 @@ class ChangePlanner:
         binder = self._queries.binder(Scope(), "VALUES")
         rows = [(self._inserted_row(table, binder, cells), binder.take_pending()) for cells in rows_given]
         return value_rows(rows, columns, self._ids)
+
+    def _source_of_insert(
+        self, source: ast.Query | ast.ConstantRows, targets: Sequence[Column]
+    ) -> tuple[plan.QueryNode, Iterable[Expression | None]]:
+        """The plan of the source, and its value for each target; None for DEFAULT."""
+        if isinstance(source, ast.Query):
+            source_plan = self._queries.open_query(source)
+            return source_plan, column_values(source_plan, self._parameters)
+        from mynode.sql.planning.constant_rows import constant_rows  # only for long statements
+
+        return constant_rows(source, targets, self._queries.binder(Scope(), "VALUES"), self._ids, self._parameters)
 
     def _rows_in_parts(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
         """The rows of `INSERT INTO t (a[1], b.field) VALUES ...`. Each is like an UPDATE of a row of NULLs."""

@@ -22,7 +22,7 @@ from mynode.sql.execution.changes import finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.foreign_keys import CascadedTable, Consequences, ForeignKeys
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
-from mynode.sql.execution.output import Returning
+from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.result import Completion
@@ -127,12 +127,12 @@ def change(
             written = _inserted(node, found, rows, _Writer(rows, check, consequences, context), on_conflict, context)
         else:
             written = _changed(node, found, _Writer(rows, check, consequences, context), context)
-        count, returned = 0, list[Row]()
+        count, returned = 0, KeptBatches()
         for row in written:
             count += 1
             if returning is not None:
-                returned += returning.of([row], context)
-        yield from finish(consequences, returning, returned)
+                returning.add(returned, [row], context)
+        yield from finish(consequences, returned)
         return Completion(f"INSERT 0 {count}" if event == "INSERT" else f"{event} {count}", count)
 
     return run

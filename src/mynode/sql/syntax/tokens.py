@@ -28,10 +28,11 @@ from sqlparse import tokens as kinds
 from sqlparse.lexer import Lexer
 
 from mynode.base.invariant import invariant
-from mynode.base.limits import MAX_IDENTIFIER_BYTES
+from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_STATEMENT_TOKENS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     InvalidTextRepresentationError,
+    ProgramLimitExceededError,
     SqlError,
     SqlSyntaxError,
 )
@@ -139,13 +140,16 @@ def _make_lexer() -> Lexer:
 
 
 _LEXER: Final = _make_lexer()
+_WINDOW: Final = 128 * 1024
 
 
 # --- tokens ---------------------------------------------------------------------------------------------------------
 
 
-def tokenize(text: str) -> Iterator[Token]:
+def tokenize(text: str, start: int = 0) -> Iterator[Token]:
     """The tokens of `text` without whitespace and comments. The last one is END.
+
+    `start` is the offset of the first token, in a text longer than `LONG_BYTES`.
 
     This is a generator: it raises an error only when all tokens before it have been taken.
 
@@ -153,11 +157,10 @@ def tokenize(text: str) -> Iterator[Token]:
         UnterminatedError, SqlSyntaxError, FeatureNotSupportedError: with the position.
     """
     _refuse_bad_characters(text)
-    position = 1
+    position = start + 1
     blanked = _blank_block_comments(text)
-    seen = blanked.replace("$", _DOLLAR).replace("/*", "\1*")
-    """Hides `$` and quoted `/*`, for which sqlparse would search the whole text without a pause."""
-    for kind, part in _LEXER.get_tokens(seen):
+    seen = _for_lexer(blanked) if len(text) <= _WINDOW else blanked
+    for kind, part in _LEXER.get_tokens(seen) if len(text) <= _WINDOW else _in_windows(blanked, start):
         pause_if_due()
         written = part if seen is blanked else blanked[position - 1 : position - 1 + len(part)]
         if kind is _WORD_KIND:
@@ -179,6 +182,39 @@ def tokenize(text: str) -> Iterator[Token]:
         position += len(written)
     invariant(position == len(text) + 1, "sqlparse's lexer yields every character")
     yield Token(END, "", "", position)
+
+
+def _for_lexer(text: str) -> str:
+    """Hides `$` and quoted `/*`, for which sqlparse would search the whole text without a pause."""
+    return text.replace("$", _DOLLAR).replace("/*", "\1*")
+
+
+def _in_windows(text: str, start: int) -> Iterator[tuple[object, str]]:
+    """The lexer's tokens of a long text. It steps over every character of a token, for seconds in a long literal.
+
+    So it sees only a window of the text. A token that may be cut off there is matched with the same patterns here.
+    """
+    count = 0
+    while start < len(text):
+        if count > MAX_STATEMENT_TOKENS:
+            raise ProgramLimitExceededError(
+                f"the statement has more than {MAX_STATEMENT_TOKENS:,} words, values and symbols",
+                hint="Send the rows in several statements or with COPY, or pass a long list as an array parameter.",
+            )
+        sure_until = start + _WINDOW // 2
+        for kind, part in _LEXER.get_tokens(_for_lexer(text[start : start + _WINDOW])):
+            if kind is kinds.Error or start + len(part) > sure_until:
+                break
+            yield kind, text[start : start + len(part)]
+            start += len(part)
+            count += kind is not _SPACE_KIND
+        else:
+            return
+        matches = ((kind, re.compile(pattern, re.IGNORECASE).match(text, start)) for pattern, kind in _PATTERNS)
+        kind, end = next(((kind, found.end()) for kind, found in matches if found), (kinds.Error, start + 1))
+        pause_if_due()
+        yield kind, text[start:end]
+        start = end
 
 
 def _rarer_token(kind: object, text: str, found: str, position: int) -> Token:
@@ -217,6 +253,9 @@ def _cut(name: str) -> str:
 
 def _plain_string(found: str) -> str:
     body = found[1:-1]
+    if "'" not in body:
+        return body
+    pause_if_due()
     if "\n" in body or "\r" in body:
         body = _CONTINUATION_FORM.sub(_without_continuation, body)
     return body.replace("''", "'")
@@ -303,11 +342,12 @@ def _clip(text: str) -> str:
 def _refuse_bad_characters(text: str) -> None:
     if "\0" in text:
         raise SqlSyntaxError("a statement cannot contain the character U+0000", position=text.index("\0") + 1)
-    if not text.isascii():
+    for start in () if text.isascii() else range(0, len(text), _WINDOW):
         try:
-            text.encode()
+            text[start : start + _WINDOW].encode()
         except UnicodeEncodeError as error:
-            raise SqlSyntaxError("a lone surrogate is not a character", position=error.start + 1) from None
+            raise SqlSyntaxError("a lone surrogate is not a character", position=start + error.start + 1) from None
+        pause_if_due()
 
 
 _HINTS: Final = {
@@ -359,11 +399,13 @@ def _blank_block_comments(text: str) -> str:
     pieces: list[str] = []
     copied = searched = 0
     while match := _QUOTED_OR_COMMENT.search(text, searched):
+        pause_if_due()
         searched = match.end()
         if match["block"]:
             searched = _end_of_comment(text, match.start())
             pieces += (text[copied : match.start()], " " * (searched - match.start()))
             copied = searched
+    pause_if_due()
     pieces.append(text[copied:])
     return "".join(pieces)
 

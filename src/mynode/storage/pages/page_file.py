@@ -7,6 +7,8 @@ from contextlib import contextmanager
 
 from mynode.base.disk import Disk, File
 from mynode.base.errors import CorruptionError, DiskError, DiskFullError
+from mynode.base.limits import LONG_BYTES
+from mynode.base.pausing import pause_if_due
 from mynode.storage.nodes import Location, Node, Ref
 from mynode.storage.pages.format import (
     EMPTY,
@@ -99,7 +101,10 @@ class PageFile:
 
     def read_value(self, ref: Ref) -> bytes:
         """The long value that `ref` refers to. Raises the same errors as `read_node`."""
-        return self._read_kind(ref, Kind.VALUE)[0]
+        value = self._read_kind(ref, Kind.VALUE)[0]
+        if len(value) > LONG_BYTES:
+            pause_if_due()
+        return value
 
     def read_free_list(self, ref: Ref) -> tuple[list[Extent], list[Extent], Location]:
         """The free extents, those that will be free after the next checkpoint, and the location of the list itself.

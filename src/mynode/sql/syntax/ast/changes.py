@@ -18,6 +18,20 @@ class DefaultValues(Located):
     position: int
 
 
+class ConstantRows(Located):
+    """A long `VALUES` whose rows have only constants. They stay in the text; see `sql.syntax.constant_rows`.
+
+    Attributes:
+        start: the offset of the first row in `text`.
+        columns: for each, a node of the kind that all its values are, unless they are NULL. A `Cast` is of strings.
+    """
+
+    text: str
+    start: int
+    columns: tuple[Expression | Default, ...]
+    position: int
+
+
 PathStep: TypeAlias = ArrayPart | Identifier
 """A subscript, or the name of a field."""
 
@@ -81,7 +95,7 @@ class Insert(Located):
     table: NamedTable
     columns: tuple[Identifier, ...] | None
     overriding: Overriding | None
-    source: Values | Query | DefaultValues
+    source: Values | ConstantRows | Query | DefaultValues
     on_conflict: OnConflict | None
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]

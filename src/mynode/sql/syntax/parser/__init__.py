@@ -92,7 +92,7 @@ def parse_stored_query(text: str) -> ast.Query:
 
 def _check_size(text: str) -> None:
     size = len(text)
-    if size <= MAX_STATEMENT_BYTES and not text.isascii():
+    if size <= MAX_STATEMENT_BYTES < 4 * size and not text.isascii():
         size = len(text.encode(errors="surrogatepass"))
     if size > MAX_STATEMENT_BYTES:
         raise ProgramLimitExceededError(f"the statement is longer than {MAX_STATEMENT_BYTES:,} bytes")

@@ -122,6 +122,17 @@ class Cursor:
             self._expected.clear()
         return taken
 
+    @property
+    def text(self) -> str:
+        """The whole statement."""
+        return self._text
+
+    def skip_to(self, offset: int) -> None:
+        """Go on at this offset of a long statement. The caller has read what comes before it."""
+        self._tokens = tokenize(self._text, offset)
+        self.following = next(self._tokens)
+        self.advance()
+
     def accept(self, symbol: str) -> bool:
         """Take the current token if it is `symbol`. Returns whether it was."""
         if self.symbol == symbol:

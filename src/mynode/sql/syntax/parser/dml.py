@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from mynode.base.limits import MAX_NESTING
-from mynode.base.sql_errors import SqlSyntaxError
+from mynode.base.limits import LONG_BYTES, MAX_NESTING
+from mynode.base.sql_errors import SqlError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.arrays import parse_subscripts
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.expressions import at_query, parse_expression
+from mynode.sql.syntax.parser.expressions import QUERY_TAILS, at_query, parse_expression
 from mynode.sql.syntax.parser.indexes import parse_index_columns, parse_stored_expression
 from mynode.sql.syntax.parser.names import parse_changed_table, parse_column, parse_columns, parse_table
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_insert_values, parse_query, parse_select_list
 from mynode.sql.syntax.parser.sources import parse_sources
+from mynode.sql.syntax.tokens import tokenize
 
 # --- INSERT ---------------------------------------------------------------------------------------------------------
 
@@ -49,11 +50,32 @@ def parse_overriding(cursor: Cursor) -> ast.Overriding:
     return ast.Overriding.SYSTEM_VALUE if word == "system" else ast.Overriding.USER_VALUE
 
 
-def _parse_insert_source(cursor: Cursor) -> ast.Values | ast.Query | ast.DefaultValues:
+def _parse_insert_source(cursor: Cursor) -> ast.Values | ast.ConstantRows | ast.Query | ast.DefaultValues:
     position = cursor.token.position
     if cursor.accept_words("DEFAULT", "VALUES"):
         return ast.DefaultValues(position)
-    return parse_insert_values(cursor) if cursor.symbol == "VALUES" else parse_query(cursor)
+    if cursor.symbol != "VALUES":
+        return parse_query(cursor)
+    return (_parse_constant_rows(cursor) if len(cursor.text) > LONG_BYTES else None) or parse_insert_values(cursor)
+
+
+def _parse_constant_rows(cursor: Cursor) -> ast.ConstantRows | None:
+    """None, without moving the cursor, unless all rows of this VALUES are of that kind."""
+    from mynode.sql.syntax.constant_rows import survey  # only for long statements
+
+    text, position, start = cursor.text, cursor.token.position, cursor.following.position - 1
+    if (found := survey(text, start)) is None:
+        return None
+    samples, end = found
+    if (following := next(tokenize(text, end)).symbol) == "," or following in QUERY_TAILS:
+        return None
+    try:
+        sample = parse_insert_values(Cursor(f"VALUES ({', '.join(samples)})", parse_query, parse_expression))
+    except SqlError:
+        return None
+    assert isinstance(sample, ast.Values)
+    cursor.skip_to(end)
+    return ast.ConstantRows(text, start, sample.rows[0], position)
 
 
 def _parse_on_conflict(cursor: Cursor, position: int) -> ast.OnConflict:
