@@ -1,10 +1,16 @@
 """What any node shows of the cluster's locks: `pg_locks`, `pg_blocking_pids` and wait events."""
 
 from random import Random
+from struct import pack, unpack_from
+
+import trio
+from trio.testing import memory_stream_pair
 
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.console import overview
+from mynode.postgres.requests import CANCEL
+from mynode.postgres.server import PostgresServer
 from mynode.transactions import lock_report
 from tests.support.waiting import users
 
@@ -75,3 +81,28 @@ async def test_the_list_outlives_its_leader_and_keeps_waits_when_it_is_cut(nurse
             assert (await client.session(node=b.node - 1).execute(query)).rows == [("mynode",)]
         monkeypatch.setattr(lock_report, "MAX_LISTED_LOCKS", 1)
         assert await b(LOCKS) == [(waiter, "relation", "t", "RowExclusiveLock", False)]
+
+
+async def test_a_cancel_request_reaches_its_session_through_any_node(nursery, autojump_clock):
+    async with users(nursery) as (cluster, _):
+
+        async def send(node, body):
+            here, there = memory_stream_pair()
+            nursery.start_soon(PostgresServer(cluster.nodes[node].front, Random(node)).serve, there)
+            await here.send_all(pack(">I", 4 + len(body)) + body)
+            return here
+
+        async def received(stream):
+            await trio.sleep(0.5)
+            with trio.move_on_after(0.1):
+                return await stream.receive_some()
+            return b""
+
+        client = await send(1, pack(">I", 3 << 16) + b"user\0mynode\0\0")
+        pid, secret = unpack_from(">II", (await received(client)).partition(b"K\0\0\0\x0c")[2])
+        await client.send_all(b"Q" + pack(">I", 24) + b"SELECT pg_sleep(99)\0")
+        await received(client)
+        await send(2, pack(">III", CANCEL, pid, secret ^ 1))
+        assert await received(client) == b""
+        await send(2, pack(">III", CANCEL, pid, secret))
+        assert b"57014" in await received(client)

@@ -215,6 +215,10 @@ class RpcFrontActor:
             for connection, request in ours:
                 connection.refuse(request, ShuttingDownError.of_node())
 
+    def cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """See `SessionPort.cancel_elsewhere`."""
+        self._services.errands.cancel_elsewhere(pid, secret)
+
     def _closed(self, connection: Connection) -> None:
         self._followers.discard(connection)
         self._inbox.post(Disconnect(connection))

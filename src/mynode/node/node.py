@@ -439,7 +439,7 @@ class Node:
             user=connection.user,
             user_id=connection.user_id,
         )
-        connection.pid = session.data.number
+        connection.pid, session.data.backend.secret = session.data.number, connection.secret
         session.data.backend.driver_statements = connection.driver_statements
         send = partial(connection.signal, session_id)
         session.data.backend.attach(send, connection.client_host, self.clock.now())

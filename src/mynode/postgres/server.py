@@ -157,7 +157,7 @@ class PostgresServer:
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
         session = PostgresSession(self._sessions, user, self._random, stream.caller.host)
-        self._running[session] = secrets.randbits(31)
+        self._running[session] = session.connection.secret = secrets.randbits(31)
         try:
             with trio.fail_after(OPENING_TIMEOUT_S):
                 await self._begin(stream, session, start)
@@ -202,7 +202,8 @@ class PostgresServer:
                     return None
                 reader.feed(data)
             match opening:
-                case CancelKey():
+                case CancelKey(pid, given):
+                    self._sessions.cancel_elsewhere(pid, given)  # A load balancer can have chosen another node.
                     for session, secret in self._running.items():
                         if opening == CancelKey(session.pid, secret):
                             session.cancel()

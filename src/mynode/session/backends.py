@@ -94,14 +94,18 @@ class Backends:
         found = [backend for backend in self.by_pid.values() if pid in (None, backend.pid)]
         return [backend.row(now, min(_QUERY_CHARS, MIB // 4 // len(found))) for backend in found]
 
-    def signal(self, pid: int, terminates: bool) -> bool:
-        """Cancel the statement of a session of this node, or terminate it. Returns whether there is such a session."""
+    def signal(self, pid: int, terminates: bool, secret: int | None = None) -> bool:
+        """Cancel the statement of a session of this node, or terminate it. Returns whether there is such a session.
+
+        A sender whose privileges were not checked must give the session's `secret`.
+        """
         backend = self.by_pid.get(pid)
-        if backend is not None:
-            backend.cancel()
-            if terminates:
-                backend.terminate()
-        return backend is not None
+        if backend is None or secret not in (None, backend.secret):
+            return False
+        backend.cancel()
+        if terminates:
+            backend.terminate()
+        return True
 
     def oldest_version(self) -> Version | None:
         """The oldest version that a session of this node may still read or be validated against."""
@@ -128,6 +132,7 @@ class Backend:
         roll_back: requests the end of its transaction. The session's actor sets these five.
         send: queues a signal for the client.
         began, client_host: when the session began, and where its client is.
+        secret: that of its connection, for cancel requests.
     """
 
     def __init__(self, backends: Backends, data: SessionData, pid: int) -> None:
@@ -146,6 +151,7 @@ class Backend:
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client_host = ""
+        self.secret: int | None = None
         self.driver_statements: DriverStatements = tuple
 
     def all_upgraded(self) -> bool:

@@ -173,6 +173,11 @@ class ErrandsActor:
                 return await self._ask(node_of(pid), errand) == Signalled(was_found=True)
         return unreachable(f"no actor is responsible for {errand}")
 
+    def cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """See `SessionPort.cancel_elsewhere`. Anybody can ask for this, so it never fills the inbox."""
+        for peer in self._peers_for(pid) if len(self._inbox) < PEER_INBOX_MESSAGES else ():
+            self._inbox.post(_Ask(peer, SignalBackend(pid, terminates=False, secret=secret), None))
+
     async def ask_all(self, errand: FindOldest | Compact) -> dict[NodeId, Result]:
         """The answers of this node and of all others that understand errands; `NotHere` for those that are silent."""
         answers: dict[NodeId, Result] = {}
@@ -352,7 +357,7 @@ class ErrandsActor:
         elif isinstance(errand, Compact):
             answer(self._compact(errand.version))
         elif isinstance(errand, SignalBackend):
-            answer(Signalled(self._backends.signal(errand.pid, errand.terminates)))
+            answer(Signalled(self._backends.signal(errand.pid, errand.terminates, errand.secret)))
         elif isinstance(errand, LockQuestion):
             if len(self._locks) >= PEER_INBOX_MESSAGES or not self._locks.post(LookAtLocks(errand, answer)):
                 answer(_NOT_HERE)

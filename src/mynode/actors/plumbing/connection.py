@@ -45,6 +45,9 @@ class Connection(Protocol):
     pid: int
     """The process id of its newest session."""
 
+    secret: int | None
+    """Lets another node cancel its statements; see `SessionPort.cancel_elsewhere`. Set it before the first request."""
+
     overflow: list[StatementReply]
     """Replies from `post` that wait because the client reads too slowly."""
 
@@ -106,6 +109,7 @@ class FrontConnection:
         self.client_host = ""
         self.driver_statements: DriverStatements = tuple
         self.pid = 0
+        self.secret: int | None = None
         self.on_signal: Callable[[Signal], None] | None = None
         self._signals: list[tuple[SessionId, Signal]] = []
         self._signal_bytes = 0

@@ -53,6 +53,7 @@ class SignalBackend(Errand, tag="signal"):
 
     pid: int
     terminates: bool
+    secret: int | None = None
 
 
 class BackendList(Frozen, tag="backends"):

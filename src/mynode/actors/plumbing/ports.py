@@ -55,6 +55,9 @@ class ClientConnection(Protocol):
     pid: int
     """The process id of its newest session."""
 
+    secret: int | None
+    """Lets another node cancel its statements; see `SessionPort.cancel_elsewhere`. Set it before the first request."""
+
     on_signal: Callable[[Signal], None] | None
     """If set, this announces signals for `take_signals`. Otherwise `replies` returns them; see `Signal.replies`."""
 
@@ -88,6 +91,9 @@ class SessionPort(Protocol):
 
         Without a quorum, a `fresh` call waits or raises a `MyNodeError`.
         """
+
+    def cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """Ask the other node that has this session to cancel its statement, if the secret is right. No answer comes."""
 
     def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
         """Like `ClientConnection.submit`, for one statement of each of many connections."""
