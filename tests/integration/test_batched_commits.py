@@ -22,6 +22,7 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.verification.simulation.in_process import LATENCY_S, SqlClient
 from mynode.verification.simulation.main import deterministic_scheduling
 from tests.support.crowd import COUNT, Crowd, crowd_on, watch_shortcut
+from tests.support.examples import seeds
 
 short = pytest.fixture(watch_shortcut, autouse=True, name="short")
 
@@ -264,7 +265,7 @@ ROWS = 40
 SESSIONS = 16
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", seeds(2))
 def test_random_transactions_that_share_entries_have_a_serial_order(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each transaction reads a row or a range, and writes its own number into another row."""
     monkeypatch.setattr(commit_delay, "ENOUGH_COMMITS", commit_delay.FEWEST_SESSIONS)

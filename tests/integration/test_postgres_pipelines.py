@@ -25,6 +25,7 @@ from mynode.postgres.requests import RequestReader
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.session import NO_TIMEOUT_MS, PostgresSession
 from mynode.session.api import StatementRequest
+from tests.support.examples import seeds
 
 SYNC = b"S\0\0\0\4"
 COPY_DONE = b"c\0\0\0\4"
@@ -368,7 +369,7 @@ EXTENDED = [
 TEXTS = ["SELECT 1", "INSERT INTO t VALUES (2)", "BEGIN", "COMMIT", "SELECT 1/0", "SELEC", "", "COPY t TO stdout"]
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 async def test_whatever_a_client_sends_it_can_follow_the_answers(server: PostgresServer, seed: int) -> None:
     """Each series of requests ends with one "ready", and nothing comes between an error and that."""
     random = Random(seed)

@@ -12,7 +12,7 @@ from trio.testing import MockClock
 
 from mynode.base.errors import ConnectionFailedError, NoQuorumError, OutcomeUnknownError, ShuttingDownError
 from mynode.base.ids import NodeId
-from mynode.base.limits import FOLLOWER_PATIENCE_TICKS, SNAPSHOT_IDLE_S, TICK_MS
+from mynode.base.limits import SNAPSHOT_IDLE_S, TICK_MS
 from mynode.base.sql_errors import UniqueViolationError
 from mynode.inspect.check import check_disk
 from mynode.session.api import Row
@@ -22,7 +22,8 @@ from tests.support.examples import IS_SOAK
 
 CHECKPOINT_ENTRIES = 20
 SEGMENT_BYTES = 4_096
-PATIENCE_S = FOLLOWER_PATIENCE_TICKS * TICK_MS / 1000 + 1
+PATIENCE_TICKS = 100
+PATIENCE_S = PATIENCE_TICKS * TICK_MS / 1000 + 1
 """The log is not kept for a node that was silent for so long."""
 LONG = "x" * 1_500
 HUGE = "x" * 40_000
@@ -34,7 +35,12 @@ async def small_logs(seed: int) -> AsyncIterator[InProcessCluster]:
     """Three nodes that checkpoint and cut often, with a table `t`."""
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(
-            3, seed=seed, nursery=nursery, checkpoint_entries=CHECKPOINT_ENTRIES, segment_bytes=SEGMENT_BYTES
+            3,
+            seed=seed,
+            nursery=nursery,
+            checkpoint_entries=CHECKPOINT_ENTRIES,
+            segment_bytes=SEGMENT_BYTES,
+            follower_patience_ticks=PATIENCE_TICKS,
         )
         await cluster.start_all()
         client = SqlClient(cluster.nodes[await cluster.leader()])

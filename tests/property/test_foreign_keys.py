@@ -19,7 +19,7 @@ from mynode.relation.index_check import check_indexes
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.session.api import TransactionStatus
-from tests.support.examples import examples
+from tests.support.examples import examples, seeds
 from tests.support.page_engine import memory_engine
 from tests.support.sql_sessions import SessionDatabase
 
@@ -129,7 +129,7 @@ BUSY_SQL = (
 )
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_what_is_referred_to_is_there_when_few_rows_are_fought_for(seed: int) -> None:
     """Every statement is part of a transaction, so that most of them overlap with others."""
     random = Random(seed)

@@ -17,6 +17,7 @@ from mynode.raft.messages import Entry, EntryKind
 from mynode.storage import tree
 from mynode.storage.pages import PageEngine, check
 from mynode.storage.pages.compaction import THOROUGH, compact
+from tests.support.examples import seeds
 from tests.support.page_engine import assert_sound
 
 
@@ -74,7 +75,7 @@ class Database:
         assert self.rows(version) == {k: v for k, v in self.states[version].items() if k.startswith(keyspace.ROWS)}
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_the_past_stays_readable_and_all_garbage_goes(seed):
     random, database, tables, watermark = Random(seed), Database(), [0, 1], 0
     for step in range(70):

@@ -13,3 +13,8 @@ IS_SOAK: Final = os.environ.get("MYNODE_LONG") == "1"
 def examples(count: int, **others: Any) -> settings:
     """Settings of a property test that tries `count` cases in `make test`."""
     return settings(max_examples=count * (180 if IS_SOAK else 1), deadline=None, **others)
+
+
+def seeds(count: int) -> range:
+    """All these seeds in `make soak`, and the first third of them in `make test`."""
+    return range(count if IS_SOAK else -(-count // 3))

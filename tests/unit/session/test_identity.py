@@ -9,6 +9,7 @@ import pytest
 from mynode.base.sql_errors import DivisionByZeroError
 from mynode.session.api import Row
 from mynode.sql.engine import SqlEngine
+from tests.support.examples import seeds
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 INSERT = "INSERT INTO t (name) VALUES ('x') RETURNING id"
@@ -86,7 +87,7 @@ def test_a_block_is_drawn_once_in_many_statements(database: SessionDatabase) -> 
     assert database.proposals - before < 1_010
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_old_views_draw_no_block_twice(seed: int) -> None:
     database = SessionDatabase(random=Random(seed))
     database.session().execute("CREATE TABLE t (id INTEGER GENERATED ALWAYS AS IDENTITY, name TEXT)")

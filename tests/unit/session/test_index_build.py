@@ -19,7 +19,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
 from mynode.relation.schema import Index
 from mynode.session.effects import Emit, Propose
-from tests.support.examples import IS_SOAK
+from tests.support.examples import seeds
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 ROWS = 100
@@ -154,7 +154,7 @@ def test_a_writer_that_planned_before_conflicts(database: SessionDatabase) -> No
 @pytest.mark.parametrize(
     "sql", ["INDEX i ON t (b, a)", "UNIQUE INDEX i ON t (b, a)", "INDEX i ON t ((a + b)) WHERE a > 3"]
 )
-@pytest.mark.parametrize("seed", range(10 if IS_SOAK else 4))
+@pytest.mark.parametrize("seed", seeds(10))
 def test_writers_go_on_meanwhile(database: SessionDatabase, seed: int, sql: str) -> None:
     random = Random(seed)
     statement = Statement(database, database.session(), f"CREATE {sql}")

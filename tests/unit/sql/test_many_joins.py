@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from tests.support.examples import seeds
 from tests.support.sql_database import SqlDatabase
 
 TABLES = 64
@@ -25,7 +26,7 @@ def chain(count: int = TABLES) -> list[str]:
     return [f"t{number}.n = t{number + 1}.id" for number in range(count - 1)]
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 @pytest.mark.parametrize("count", [2, 5, 7, 8, 60, TABLES])
 def test_a_comma_list_in_any_order(database: SqlDatabase, count: int, seed: int) -> None:
     random = Random(seed)
@@ -38,7 +39,7 @@ def test_a_comma_list_in_any_order(database: SqlDatabase, count: int, seed: int)
     assert sorted(database.rows(sql)) == expected
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_outer_joins_among_them(database: SqlDatabase, seed: int) -> None:
     random = Random(seed)
     source = "t0"

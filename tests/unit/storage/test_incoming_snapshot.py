@@ -16,6 +16,7 @@ from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES, LogPoint, encode_meta
 from mynode.storage.pages.held import HeldCheckpoint
 from mynode.storage.raft_log import RaftLog
+from tests.support.examples import seeds
 from tests.support.page_engine import PageWorkload, State, assert_sound, state_of
 from tests.support.raft_log import make_entries, persist
 
@@ -101,7 +102,7 @@ def test_a_snapshot_replaces_tree_and_log() -> None:
     assert engine.applied == LogPoint(INDEX + 1, TERM, MEMBERS)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_power_loss_at_every_operation_of_transfer_and_install(seed: int) -> None:
     held = checkpoint_of(STATE)
     before = receiver_disk()

@@ -13,6 +13,7 @@ from mynode.base.errors import DiskError
 from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry
 from mynode.storage.raft_log import RaftLog
+from tests.support.examples import seeds
 from tests.support.raft_log import all_entries, make_entries, persist
 
 SEGMENT_BYTES = 1_500
@@ -88,7 +89,7 @@ def expected_contents() -> list[Contents]:
     return expected
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", seeds(6))
 def test_power_loss_at_every_operation(seed: int) -> None:
     expected = expected_contents()
     for operations in range(operations_of_a_run() + 1):
@@ -120,7 +121,7 @@ def _it_goes_on(disk: MemoryDisk, held: Contents) -> None:
     assert contents(RaftLog.open(disk, segment_bytes=SEGMENT_BYTES)) == held.after(more)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_power_loss_at_every_operation_of_the_recovery_too(seed: int) -> None:
     expected = expected_contents()
     total = operations_of_a_run()

@@ -12,6 +12,7 @@ from mynode.raft.effects import HardState, Persist
 from mynode.raft.messages import Entry, EntryKind
 from mynode.storage.raft_log import RaftLog
 from mynode.storage.raft_log.format import segment_name
+from tests.support.examples import seeds
 from tests.support.raft_log import all_entries, make_entries, persist
 
 SEGMENT_BYTES = 500
@@ -44,7 +45,7 @@ def test_a_reset_log_is_empty_and_goes_on_after_the_snapshot() -> None:
     assert log.hard_state == HardState(4, 1)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_power_loss_at_every_operation_of_a_reset(seed: int) -> None:
     operations, finished = 0, False
     while not finished:

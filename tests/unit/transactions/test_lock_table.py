@@ -8,6 +8,7 @@ import pytest
 from mynode.mvcc.locks import CONFLICTS, NOWAIT, ROW_MODES, SESSION_EXCLUSIVE, SESSION_SHARE, TABLE_MODES
 from mynode.transactions.lock_messages import Acquire, Holder, Queued
 from mynode.transactions.lock_table import LockTable, Owner
+from tests.support.examples import seeds
 
 MODES = {
     **dict.fromkeys((b"row 1", b"row 2", b"row 3"), (*ROW_MODES.values(),)),
@@ -21,7 +22,7 @@ def test_conflicts_are_mutual():
         assert bool(CONFLICTS[one] & other) == bool(CONFLICTS[other] & one)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_holders_never_conflict_and_nobody_waits_for_ever(seed):
     random, table = Random(seed), LockTable()
     owners = [Owner(1, Holder(pid, bytes([pid]), 1)) for pid in range(6)]
