@@ -23,6 +23,7 @@ from mynode.base.invariant import invariant
 from mynode.base.remote_errors import error_from_wire
 from mynode.mvcc import keyspace
 from mynode.mvcc.view import ReadView
+from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
 HORIZON_KEY: Final = keyspace.MACHINE + b"\x01"
@@ -93,9 +94,10 @@ def stored_outcome(
     it were proposed. Callers that want to answer a retry without a proposal need this: an error such as a duplicate key
     may be due to the forgotten first attempt itself.
     """
-    if floor is not None and floor < _horizon(view.tree) and view.tree.get(outcome_key(session)) is None:
-        return _FORGOTTEN
-    return _look_up(view.tree, session, sequence)
+    record = view.tree.get(_SESSIONS + session)
+    if record is None:
+        return _FORGOTTEN if floor is not None and floor < _horizon(view.tree) else None
+    return _outcome_in(record, sequence)
 
 
 def _horizon(tree: TreeReader) -> Version:
@@ -103,8 +105,7 @@ def _horizon(tree: TreeReader) -> Version:
     return 0 if record is None or record[1] is None else int.from_bytes(record[1], "big")
 
 
-def _look_up(tree: TreeReader, session: SessionId, sequence: int) -> Committed | Refused | None:
-    record = tree.get(outcome_key(session))
+def _outcome_in(record: Record | None, sequence: int) -> Committed | Refused | None:
     if record is None or record[1] is None:
         return None
     last_sequence, result = msgpack.decode(record[1])
@@ -138,12 +139,14 @@ class OutcomeTable:
     The horizon is not above any of these versions. Both are what `OutcomeTable(tree)` would read from the newest tree.
     """
 
-    __slots__ = ("_capacity", "_last_used", "horizon")
+    __slots__ = ("_capacity", "_last_used", "_sequences", "horizon")
 
     def __init__(self, tree: Tree, capacity: int) -> None:
         self._capacity = capacity
         found = sorted((version, key[len(_SESSIONS) :]) for key, (version, _) in tree.scan(_SESSIONS, _SESSIONS_END))
         self._last_used: OrderedDict[SessionId, Version] = OrderedDict((session, version) for version, session in found)
+        self._sequences: dict[SessionId, int] = {}
+        """The sequence numbers of the outcomes that this object has stored. They save a new command a look-up."""
         self.horizon = _horizon(tree)
 
     def __len__(self) -> int:
@@ -151,8 +154,10 @@ class OutcomeTable:
 
     def find(self, tree: TreeReader, session: SessionId, sequence: int, floor: Version) -> Committed | Refused | None:
         """The outcome of an earlier attempt, or a refusal if it may be forgotten; None if the command is new."""
+        if sequence > self._sequences.get(session, sequence):
+            return None
         if session in self._last_used:
-            return _look_up(tree, session, sequence)
+            return _outcome_in(tree.get(outcome_key(session)), sequence)
         return _FORGOTTEN if floor < self.horizon else None
 
     def store(self, editor: TreeEditor, session: SessionId, sequence: int, version: Version, result: bytes) -> None:
@@ -162,7 +167,7 @@ class OutcomeTable:
         """
         editor.put(outcome_key(session), version, msgpack.encode([sequence, result]))
         last_used = self._last_used
-        last_used[session] = version
+        last_used[session], self._sequences[session] = version, sequence
         last_used.move_to_end(session)
         if len(last_used) > self._capacity:
             self._evict(editor, version)
@@ -170,6 +175,7 @@ class OutcomeTable:
     def _evict(self, editor: TreeEditor, version: Version) -> None:
         while len(self._last_used) > self._capacity:
             session, self.horizon = self._last_used.popitem(last=False)
+            self._sequences.pop(session, None)
             editor.remove(outcome_key(session))
         editor.put(HORIZON_KEY, version, self.horizon.to_bytes(8, "big"))
 

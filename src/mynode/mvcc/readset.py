@@ -6,7 +6,8 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field
-from itertools import chain, islice, pairwise
+from itertools import chain, groupby, islice, pairwise
+from operator import itemgetter
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS, MAX_ROW_LOCKS
@@ -75,9 +76,15 @@ class ReadSet:
 
     def add_all(self, other: ReadSet) -> None:
         """Add everything that another transaction has read."""
-        for key in other.keys:
-            pause_if_due()
-            self.add_key(key)
+        keys = self.keys
+        if len(keys) + len(other.keys) <= MAX_READ_SET_ITEMS:
+            if new := [key for key in other.keys if key not in keys]:
+                keys.update(other.keys)
+                self._grow(sum(map(len, new)) + (len(new) - 1) * _ITEM_OVERHEAD_BYTES)
+        else:
+            for key in other.keys:
+                pause_if_due()
+                self.add_key(key)
         for key in other.present:
             self.add_present(key)
         for low, high in other.ranges:
@@ -150,7 +157,9 @@ class ReadSet:
 
     def _coarsen(self) -> None:
         """Turn the set into disjoint ranges, and join the closest neighbours until it is at half its limit."""
-        ranges = _coalesce([*self.ranges, *((key, key + b"\0") for key in (*self.keys, *self.present))])
+        # Keys that differ only in their last byte are joined at once, since a load of many rows has little else.
+        runs = [list(run) for _, run in groupby(sorted(self.keys | self.present), itemgetter(slice(-1)))]
+        ranges = _coalesce([*self.ranges, *[(run[0], run[-1] + b"\0") for run in runs]])
         while len(ranges) > 1 and (_size_of(ranges) > MAX_READ_SET_BYTES // 2 or len(ranges) > MAX_READ_SET_ITEMS // 2):
             ranges = _join_closest(ranges)
         self.keys = {}

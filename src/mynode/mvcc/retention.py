@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import struct
 from dataclasses import replace
+from functools import lru_cache
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -76,7 +77,12 @@ def retention_of(tree: TreeReader, default: Retention = _DEFAULT) -> Retention:
     record = tree.get(RETENTION_KEY)
     if record is None or record[1] is None:
         return default
-    return Retention(*[number for (number,) in _NUMBER.iter_unpack(record[1])])
+    return _decoded(record[1])
+
+
+@lru_cache(4)
+def _decoded(record: bytes) -> Retention:
+    return Retention(*[number for (number,) in _NUMBER.iter_unpack(record)])
 
 
 def put_retention(editor: TreeEditor, version: Version, retention: Retention) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Set
+from collections.abc import Callable, Iterator, Sequence, Set
 from itertools import islice
 from typing import Any, TypeAlias
 
@@ -145,6 +145,17 @@ class Transaction:
         if self.record_reads:
             self._reads.add_key(key)
         return self.view.get(key)
+
+    def are_new(self, keys: Sequence[bytes]) -> bool:
+        """A quick test for many keys, at least one. If true, they differ and have no values, and they count as read."""
+        distinct, spill = dict.fromkeys(keys), self.writes.spill
+        if len(distinct) < len(keys) or any(self.view.tree.scan(min(keys), max(keys) + b"\0")):
+            return False
+        if not self.writes.values.keys().isdisjoint(keys) or (spill is not None and any(map(spill.find, keys))):
+            return False
+        if self.record_reads:
+            self._reads.add_all(ReadSet(distinct))
+        return True
 
     def exists(self, key: bytes) -> bool:
         """Whether `key` has a value. If so, deleting the key conflicts with this transaction, but updating it does

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from copy import copy
+from typing import Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_KEY_BYTES
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Transaction
@@ -20,6 +22,8 @@ from mynode.relation.paths import primary_key_encoder
 from mynode.relation.records import arranger, record_decoder, record_encoder
 from mynode.relation.schema import Table
 from mynode.values.types import Row
+
+_MANY_ROWS: Final = 32
 
 
 class TableRows:
@@ -90,8 +94,19 @@ class TableRows:
             index.add(transaction, row, key)
         return key
 
+    def insert_all(self, transaction: Transaction, rows: Sequence[Row]) -> None:
+        """`insert` for each row. This is faster if the table has no keys between theirs, as when it is loaded."""
+        keys = list(map(self.key_of, rows)) if len(rows) >= _MANY_ROWS else []
+        if not (keys and transaction.are_new(keys)):
+            for row in rows:
+                pause_if_due()
+                self.insert(transaction, row)
+            return
+        for key, row in with_pauses(zip(keys, rows, strict=True)):
+            self.insert_at(transaction, key, row)
+
     def insert_at(self, transaction: Transaction, key: bytes, row: Row) -> None:
-        """Add a row to a table without a primary key, at a key from `row_ids`. Raises `UniqueViolationError`."""
+        """Add a row at a key that is known to be free, such as one from `row_ids`. Raises `UniqueViolationError`."""
         transaction.put(key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)

@@ -123,13 +123,18 @@ class Batch:
 
     @property
     def is_full(self) -> bool:
-        """Whether no other job should join. An entry should not leave more tombstones than it removes."""
+        """Whether no other job should join."""
         transaction = self._transaction
         return (
             len(self._members) >= BATCH_JOBS
             or transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
             or len(transaction.reads) >= BATCH_READS
         )
+
+    @property
+    def size(self) -> int:
+        """The number of its jobs."""
+        return len(self._members)
 
     @property
     def has_writes(self) -> bool:

@@ -268,7 +268,7 @@ class Cursors:
 
     def end_transaction(self) -> None:
         """Close the cursors of the transaction that ends. Those that `add_outliving` added stay."""
-        for name in [name for name in self.by_name if name not in self._outliving]:
+        for name in [name for name in self.by_name if name not in self._outliving] if self.by_name else ():
             self.close(name)
 
     def rollback_to(self, savepoints: int) -> None:

@@ -230,7 +230,7 @@ class ShortStatements:
         if request.sql in _ROLLBACKS:
             data.end_block()
             return self._reply(request, ROLLED_BACK, request.floor)
-        if block.deferral.has_notes or data.cursors:
+        if block.deferral.has_notes or data.cursors.by_name:
             return None
         version = request.floor if coordinator is None else coordinator.transaction.version
         if coordinator is not None and coordinator.transaction.writes:

@@ -80,7 +80,8 @@ class Statistics:
     def add(self, counts: StatementCounts, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
         counts.calls += 1
-        counts.rows += rows
+        if rows > 0:
+            counts.rows += rows
         counts.total_s += seconds
         if seconds < counts.least_s or counts.calls == 1:
             counts.least_s = seconds

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Generator
 from dataclasses import astuple, dataclass
+from functools import lru_cache
 from typing import TypeAlias, TypeVar, assert_never
 
 import msgpack
@@ -107,7 +108,7 @@ def encode_result(answer: WriteResult | MyNodeError) -> bytes:
             is_plain = done.runs == 1 and not done.notices
             counts = done.rows_affected if is_plain else (done.rows_affected, done.runs, *_packable(done.notices))
             if not answer.columns:
-                return pack((done.tag, counts))
+                return _tag_only(done.tag, done.rows_affected) if is_plain else pack((done.tag, counts))
             shape = [(column.name, column.type_name) for column in answer.columns]
             return pack((done.tag, counts, shape, [encode_record(row) for row in answer.rows]))
         case MyNodeError():
@@ -115,6 +116,11 @@ def encode_result(answer: WriteResult | MyNodeError) -> bytes:
             return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
         case _:
             assert_never(answer)
+
+
+@lru_cache(256)
+def _tag_only(tag: str, rows_affected: int) -> bytes:
+    return pack((tag, rows_affected))
 
 
 def decode_result(result: bytes) -> WriteResult | MyNodeError:

@@ -101,11 +101,16 @@ class BatcherActor:
                     now = trio.current_time()
                     for message in messages:
                         self._take(message, now)
-                    if len(self._proposed) < (1 if self._in_turn else MOST_PROPOSED):
+                    if not self._proposed or self._may_overlap():
                         await self._go_on(nursery, now)
                     self._send_answers()
         finally:
             self._alarms.clear(self._wake_up)
+
+    def _may_overlap(self) -> bool:
+        """Whether a batch may follow one that has no outcome yet. A smaller one would only split the clients up."""
+        is_free = not self._in_turn and len(self._proposed) < MOST_PROPOSED
+        return is_free and len(self._statements) + len(self._commits) >= self._proposed[-1].size
 
     async def _go_on(self, nursery: trio.Nursery, now: float) -> None:
         if self._statements or (self._commits and not self._delay.holds_back(now)):
@@ -122,10 +127,11 @@ class BatcherActor:
     def _take(self, message: BatcherMessage, now: float) -> None:
         match message:
             case Jobs(node, requests):
+                leads = self._leads(requests.term)
                 for number, job in requests.jobs:
                     task = _Task(job, (node, requests.epoch), number, requests.term)
                     epoch, last = self._last_jobs.get(node, (None, 0))
-                    if not self._leads(task) or (epoch == requests.epoch and number <= last):
+                    if not leads or (epoch == requests.epoch and number <= last):
                         self._answer(task, Returned(is_unsure=True))  # It may be a copy of one that has run.
                         continue
                     self._last_jobs[node] = requests.epoch, number
@@ -143,9 +149,9 @@ class BatcherActor:
             case _:
                 assert_never(message)
 
-    def _leads(self, task: _Task) -> bool:
+    def _leads(self, term: Term) -> bool:
         change = self._leader.value
-        return change is not None and change.leader == self._node_id and change.term == task.term
+        return change is not None and change.leader == self._node_id and change.term == term
 
     async def _run_batch(self, nursery: trio.Nursery) -> None:
         batch, earlier = self._batches.begin(self._access.newest_view), list(self._proposed)
@@ -188,7 +194,7 @@ class BatcherActor:
             if self._is_busy():
                 await trio.lowlevel.checkpoint()
             task = waiting.popleft()
-            added = batch.add(task.job) if self._leads(task) else Returned(is_unsure=False)
+            added = batch.add(task.job) if self._leads(task.term) else Returned(is_unsure=False)
             if isinstance(added, Member):
                 members.append((task, added))
             elif added is None:

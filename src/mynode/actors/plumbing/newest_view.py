@@ -12,25 +12,23 @@ class NewestView:
 
     Most statements find their view here, which saves them a request to state_machine: two task switches, about 40 µs.
 
+    Attributes:
+        value: the newest view.
+
     Invariant: the version never decreases. Only state_machine calls `show`.
     """
 
-    __slots__ = ("_view",)
+    __slots__ = ("value",)
 
     def __init__(self, view: ReadView) -> None:
-        self._view = view
+        self.value = view
 
     def show(self, view: ReadView) -> None:
         """Replace the view by a newer one."""
-        invariant(view.version >= self._view.version, "the newest view never gets older")
-        self._view = view
-
-    @property
-    def value(self) -> ReadView:
-        """The newest view."""
-        return self._view
+        invariant(view.version >= self.value.version, "the newest view never gets older")
+        self.value = view
 
     def at_least(self, version: Version) -> ReadView | None:
         """The newest view, or None if this version is not applied yet."""
-        view = self._view
+        view = self.value
         return view if view.version >= version else None

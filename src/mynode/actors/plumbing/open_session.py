@@ -186,7 +186,7 @@ class OpenSession:
         """This final reply is sent next."""
         if reply.completion is not None:
             self.succeeded = reply.sequence
-            self._rows = max(0, reply.completion.rows_affected)
+            self._rows = reply.completion.rows_affected
         elif reply.error is not None:
             self._sqlstate = reply.error.sqlstate
             if self._sqlstate == CorruptionError.sqlstate:
@@ -205,7 +205,7 @@ class OpenSession:
             self.waits.clear()
         if session.data.advisory.is_used:
             session.data.settle_advisory_locks()
-        self.is_holding = session.is_holding
+        self.is_holding = self._data.block is not None or bool(self._data.cursors.by_name)
         if self.is_holding:
             self._idle_since = now
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
@@ -228,7 +228,7 @@ class OpenSession:
         return min(self._idle_deadline, self._view_release()) if block and block.holds_view else self._idle_deadline
 
     def _view_release(self) -> float:
-        return min(self.view_deadline, inf if len(self._data.cursors) else self._idle_since + IDLE_VIEW_S)
+        return min(self.view_deadline, inf if self._data.cursors.by_name else self._idle_since + IDLE_VIEW_S)
 
     def release_idle(self, now: float) -> None:
         """Release what an idle session must not hold any longer."""

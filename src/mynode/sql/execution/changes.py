@@ -64,16 +64,19 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
         returned = KeptBatches()
         for given in source(context):
             batch = check(given, context)
-            for row in batch:
-                pause_if_due()
-                if row_id is None:
-                    key = rows.insert(transaction, row)
-                else:
-                    key = row_id(count)
-                    rows.insert_at(transaction, key, row)
-                count += 1
-                if consequences is not None:
-                    consequences.inserted(table_id, key, row)
+            if row_id is None and consequences is None:
+                rows.insert_all(transaction, batch)
+            else:
+                for number, row in enumerate(batch, count):
+                    pause_if_due()
+                    if row_id is None:
+                        key = rows.insert(transaction, row)
+                    else:
+                        key = row_id(number)
+                        rows.insert_at(transaction, key, row)
+                    if consequences is not None:
+                        consequences.inserted(table_id, key, row)
+            count += len(batch)
             if returning is not None:
                 returning.add(returned, batch, context)
         yield from finish(consequences, returned)
