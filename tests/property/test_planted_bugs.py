@@ -177,7 +177,7 @@ BUGS = {
         Bug(
             "a batch succeeds despite a conflict",
             BatcherActor,
-            "_propose",
+            "_settle",
             "self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)",
             "self._answer(task, Settled(self._access.newest_view.version, member.request.result, member.numbers))",
             calm("counter"),

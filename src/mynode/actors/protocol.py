@@ -5,7 +5,7 @@
 | rpc_front      | `FrontMessage`   | connections, sql_session, batcher,    | `FRONT_REQUESTS` | requests refused    |
 |                |                  | raft, peers, and answers to its asks  |                  |                     |
 | sql_session ×n | `RunAlone`       | rpc_front                             | one              | never               |
-| batcher        | `BatcherMessage` | rpc_front, locks, peers               | `BATCHER_INBOX`  | jobs run alone      |
+| batcher        | `BatcherMessage` | rpc_front, locks, peers, its asks     | `BATCHER_INBOX`  | jobs run alone      |
 | locks          | `LocksMessage`   | rpc_front, sql_session, raft, peers   | `PEER_INBOX_…`   | peers' ones dropped |
 | raft           | `RaftMessage`    | rpc_front, sql_session, batcher,      | `RAFT_INBOX`     | asks refused, the   |
 |                |                  | locks, peers, log_store, ticker,      |                  | rest dropped        |
@@ -426,7 +426,7 @@ class SessionsWait(Frozen):
     sessions: Sequence[SessionId]
 
 
-BatcherMessage: TypeAlias = Jobs | SessionsWait | WakeUp
+BatcherMessage: TypeAlias = Jobs | SessionsWait | WakeUp | Forwarded[Any]
 
 
 # --- to sql_session --------------------------------------------------------------------------------------------------

@@ -132,11 +132,6 @@ class Batch:
         )
 
     @property
-    def size(self) -> int:
-        """The number of its jobs."""
-        return len(self._members)
-
-    @property
     def has_writes(self) -> bool:
         """Whether the batch changes anything."""
         return bool(self._transaction.writes)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from math import inf
 from typing import Final, assert_never
 
 import trio
@@ -13,13 +14,13 @@ from trio_util import AsyncValue
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.commit_delay import CommitDelay
 from mynode.actors.plumbing.links import PeerLinks
-from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
-from mynode.base.ids import NodeId, Term
+from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
-from mynode.machine.outcomes import Committed
+from mynode.machine.outcomes import Committed, Outcome
 from mynode.raft.effects import LeaderChange
 from mynode.session.batch import Batch, Batches, Member
 from mynode.session.batch_messages import BatchAnswer, BatchAnswers, BatchedCommit, Blocked, Job, Returned, Settled
@@ -48,6 +49,17 @@ class _Task:
     term: Term
     tries: int = 0
     is_unsure: bool = False
+
+
+@dataclass(slots=True, eq=False)
+class _Proposal:
+    """A batch on its way through the log. `id` is None once it is abandoned."""
+
+    batch: Batch
+    members: list[tuple[_Task, Member]]
+    outcome: Forwarded[Outcome | TurnedAway]
+    began: float
+    id: ProposalId | None = None
 
 
 class BatcherActor:
@@ -84,7 +96,7 @@ class BatcherActor:
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
         self._delay = CommitDelay()
-        self._proposed: list[Batch] = []
+        self._proposed: list[_Proposal] = []
         self._in_turn = self._penalty = 0
         """How many more batches wait for the one before, and how many will after the next dropped one."""
         self._last_jobs: dict[NodeId, tuple[int, int]] = {}
@@ -94,32 +106,38 @@ class BatcherActor:
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         try:
-            async with trio.open_nursery() as nursery:
-                while True:
-                    messages = await self._inbox.drain()
-                    self._alarms.clear(self._wake_up)
-                    now = trio.current_time()
-                    for message in messages:
-                        self._take(message, now)
-                    if not self._proposed or self._may_overlap():
-                        await self._go_on(nursery, now)
-                    self._send_answers()
+            while True:
+                messages = await self._inbox.drain()
+                now = trio.current_time()
+                for message in messages:
+                    self._take(message, now)
+                if self._proposed:
+                    self._follow_proposals(now)
+                deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
+                self._send_answers()
+                for proposal in self._proposed:
+                    if proposal.id is not None:
+                        deadline = min(deadline, proposal.began + OUTCOME_PATIENCE_S)
+                self._alarms.set(self._wake_up, deadline)
         finally:
             self._alarms.clear(self._wake_up)
 
     def _may_overlap(self) -> bool:
         """Whether a batch may follow one that has no outcome yet. A smaller one would only split the clients up."""
         is_free = not self._in_turn and len(self._proposed) < MOST_PROPOSED
-        return is_free and len(self._statements) + len(self._commits) >= self._proposed[-1].size
+        return is_free and len(self._statements) + len(self._commits) >= len(self._proposed[-1].members)
 
-    async def _go_on(self, nursery: trio.Nursery, now: float) -> None:
+    async def _go_on(self, now: float) -> float:
+        """Run the next batch if it is due. Returns until when COMMITs are held back, if they are."""
         if self._statements or (self._commits and not self._delay.holds_back(now)):
             self._delay.release(now)
-            await self._run_batch(nursery)
+            self._send_answers()
+            await self._run_batch()
             if self._statements or self._commits:
                 self._wake_up()
         elif self._commits:
-            self._alarms.set(self._wake_up, self._delay.deadline)
+            return self._delay.deadline
+        return inf
 
     def _wake_up(self) -> None:
         self._inbox.post(WakeUp())
@@ -144,7 +162,7 @@ class BatcherActor:
                         self._statements.append(task)
             case SessionsWait(sessions):
                 self._delay.excuse(sessions)
-            case WakeUp():
+            case WakeUp() | Forwarded():
                 pass
             case _:
                 assert_never(message)
@@ -153,8 +171,8 @@ class BatcherActor:
         change = self._leader.value
         return change is not None and change.leader == self._node_id and change.term == term
 
-    async def _run_batch(self, nursery: trio.Nursery) -> None:
-        batch, earlier = self._batches.begin(self._access.newest_view), list(self._proposed)
+    async def _run_batch(self) -> None:
+        batch, earlier = self._batches.begin(self._access.newest_view), [each.batch for each in self._proposed]
         # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
         if any(map(batch.depends_on, earlier)):
@@ -166,25 +184,36 @@ class BatcherActor:
                 self._answer(task, Returned(task.is_unsure, is_unfit=True))
         else:
             self._in_turn, self._penalty = max(0, self._in_turn - 1), self._penalty // (2 if earlier else 1)
-            self._proposed.append(batch)
-            nursery.start_soon(self._propose, batch, members)
+            proposal = _Proposal(batch, members, Forwarded(self._inbox.post, None), trio.current_time())
+            self._proposed.append(proposal)
+            try:
+                proposal.id = self._access.ask_outcome(batch.command(), proposal.outcome)
+            except MyNodeError as error:
+                proposal.outcome.answer(error)
 
-    async def _propose(self, batch: Batch, members: list[tuple[_Task, Member]]) -> None:
-        try:
-            outcome = await self._access.propose(batch.command(), Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
-        except MyNodeError as error:
+    def _follow_proposals(self, now: float) -> None:
+        """This looks at the replies themselves, because a full inbox drops the messages that announce them."""
+        for proposal in list(self._proposed):
+            if proposal.outcome.is_answered:
+                self._proposed.remove(proposal)
+                self._access.commits.add(now - proposal.began)
+                self._settle(proposal.batch, proposal.members, proposal.outcome.outcome())
+            elif proposal.id is not None and now >= proposal.began + OUTCOME_PATIENCE_S:
+                self._access.abandon(proposal.id)
+                proposal.id = None
+
+    def _settle(
+        self, batch: Batch, members: list[tuple[_Task, Member]], outcome: Outcome | TurnedAway | MyNodeError
+    ) -> None:
+        if isinstance(outcome, Committed):
+            for task, member in members:
+                self._answer(task, Settled(outcome.version, member.request.result, member.numbers))
+        elif isinstance(outcome, MyNodeError):
             for task, _ in members:
-                self._answer(task, Returned(task.is_unsure or isinstance(error, OutcomeUnknownError)))
+                self._answer(task, Returned(task.is_unsure or isinstance(outcome, OutcomeUnknownError)))
         else:
-            for task, member in members if isinstance(outcome, Committed) else reversed(members):
-                if isinstance(outcome, Committed):
-                    self._answer(task, Settled(outcome.version, member.request.result, member.numbers))
-                else:
-                    self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
-        self._proposed.remove(batch)
-        self._send_answers()
-        if self._statements or self._commits:
-            self._wake_up()
+            for task, member in reversed(members):
+                self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
 
     async def _fill(self, batch: Batch, waiting: deque[_Task]) -> list[tuple[_Task, Member]]:
         """Run waiting jobs until the batch is full."""

@@ -75,7 +75,7 @@ class StateAccess:
         self._newest = newest
         self._state_machine = state_machine
         self._proposal_ids = proposal_ids
-        self._commits = measures.commits
+        self.commits = measures.commits
         self._all_read = all_read
         self._alarms = alarms
         self._hurried_s = -inf
@@ -138,17 +138,28 @@ class StateAccess:
                 hint="Upgrade the other nodes, or split the transaction into smaller ones.",
             )
         began = trio.current_time()
-        id_ = trace or self._proposal_ids.next()
-        self._ask_raft(ProposeAsk(id_, encode_command(command), outcome))
+        id_ = self.ask_outcome(command, outcome, trace)
         self._alarms.set(outcome.interrupt, deadline)
         await outcome.arrived(shield=True)
         self._alarms.clear(outcome.interrupt)
         if not outcome.is_answered:
-            self._raft.post(AbandonProposal(id_))  # This always fits; see RAFT_RESERVED.
+            self.abandon(id_)
             while not outcome.is_answered:
                 await outcome.arrived(shield=True)
-        self._commits.add(trio.current_time() - began)
+        self.commits.add(trio.current_time() - began)
         return outcome.take()
+
+    def ask_outcome(
+        self, command: Command, outcome: Reply[Outcome | TurnedAway], trace: ProposalId | None = None
+    ) -> ProposalId:
+        """Like `propose`, for a small command. The caller waits for the reply, and adds that time to `commits`."""
+        id_ = trace or self._proposal_ids.next()
+        self._ask_raft(ProposeAsk(id_, encode_command(command), outcome))
+        return id_
+
+    def abandon(self, id_: ProposalId) -> None:
+        """Let raft answer the proposal soon, even without an outcome."""
+        self._raft.post(AbandonProposal(id_))  # This always fits; see RAFT_RESERVED.
 
     def _ask_raft(self, ask: ReadAsk | ProposeAsk) -> None:
         if not self._raft.post(ask, leave=RAFT_RESERVED):
