@@ -8,6 +8,7 @@
 | rules     | a query answers the same with all rules of the optimizer as without any one of them                |
 | similar   | a text that differs from earlier ones only in literals answers as if it were the first             |
 | spills    | a query answers the same if all its operators spill to disk                                        |
+| vectors   | a query answers the same on vectors as on rows                                                     |
 
 NoREC and TLP are those of SQLancer (Rigger and Su, "Detecting Optimization Bugs in Database Engines via
 Non-Optimizing Reference Engine Construction", ESEC/FSE 2020; "Finding Bugs in Database Systems via Query
@@ -36,6 +37,7 @@ from tests.support.sql_database import SqlDatabase
 from tests.support.sql_generator import INSERT, SqlGenerator
 from tests.support.sql_queries import TABLE, Kind
 from tests.support.typed_cases import TypedCase
+from tests.support.vectors import vectors_everywhere
 
 MODULE: Final = "tests.support.metamorphic"
 CHECKS_PER_CASE: Final = 12
@@ -92,6 +94,7 @@ class Case:
             self._rules,
             self._similar,
             self._spills,
+            self._vectors,
         )
         for _ in range(CHECKS_PER_CASE):
             check = self._random.choice(checks)
@@ -172,6 +175,15 @@ class Case:
         expected = bag(self._database.rows(sql))
         with spilling(0):
             self._equal(expected, bag(self._database.rows(sql)), f"spilled: {sql}")
+
+    def _vectors(self) -> None:
+        sql, spills = self._query(), self._random.random() < 0.3
+        other = SqlDatabase()
+        other.view = self._database.view
+        self._tally.statements += 2
+        expected = bag(self._database.rows(sql))
+        with vectors_everywhere(), spilling(0 if spills else 2**30):
+            self._equal(expected, bag(other.rows(sql)), f"on vectors, {spills=}: {sql}")
 
     def _query(self) -> str:
         if self._random.random() < 0.3:

@@ -168,6 +168,10 @@ class Transaction:
             (self._reads.add_present if found else self._reads.add_key)(key)
         return found
 
+    def has_written_in(self, low: bytes, high: bytes) -> bool:
+        """Whether it may have written a key with low <= key < high."""
+        return bool(self.writes.in_range(low, high))
+
     def read_again(self, key: bytes) -> bytes | None:
         """Like `get`, but for a key that the read set already covers."""
         own = self.writes.find(key)

@@ -15,7 +15,7 @@ from mynode.actors.plumbing.open_session import Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
 from mynode.actors.plumbing.turns import watch_loop
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
-from mynode.base.limits import DECODED_ROWS_BYTES, PAGE_CACHE_BYTES
+from mynode.base.limits import DECODED_COLUMNS_BYTES, DECODED_ROWS_BYTES, PAGE_CACHE_BYTES
 from mynode.base.measures import Measures
 from mynode.base.process.memory import process_memory
 from mynode.base.security.access import Access
@@ -23,6 +23,7 @@ from mynode.base.security.certificates import Certificates
 from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.config import NodeConfig
 from mynode.listener.port import serve
+from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
@@ -204,6 +205,7 @@ async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:
 
 
 def _divide_memory(max_bytes: int) -> int:
-    """Set the limit for decoded rows, and return the limit for the page cache."""
-    ROW_CACHE.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 8)
+    """Set the limits for decoded rows and columns, and return the limit for the page cache."""
+    ROW_CACHE.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 16)
+    COLUMN_CACHE.limit_bytes = min(DECODED_COLUMNS_BYTES, max_bytes // 10)
     return min(PAGE_CACHE_BYTES, max_bytes // 4)

@@ -233,7 +233,7 @@ class Leaf:
 class Inner:
     """Children with the keys that separate them and the newest version below each; `owner`, `location` as in a leaf."""
 
-    __slots__ = ("children", "location", "newest", "owner", "separators")
+    __slots__ = ("__weakref__", "children", "location", "newest", "owner", "separators")
 
     def __init__(
         self, owner: int, separators: tuple[bytes, ...], children: list[Node | Ref], newest: list[Version]

@@ -311,6 +311,29 @@ class Tree(TreeReader):
             elif keys:
                 yield keys, records
 
+    def twigs(self, low: bytes, high: bytes, count: int) -> Iterator[tuple[bytes, bytes, tuple[Node, ...]]]:
+        """The range in parts, each with the parents of its leaves, at most `count`; or with a root that has none."""
+        node, depth = self.root, 0
+        while isinstance(node, Inner):
+            node, depth = self._child(node, bisect_right(node.separators, low)), depth + 1
+        return self._twigs(self.root, depth, low, high, count)
+
+    def _twigs(
+        self, node: Node, depth: int, low: bytes, high: bytes, count: int
+    ) -> Iterator[tuple[bytes, bytes, tuple[Node, ...]]]:
+        if depth <= 1 or isinstance(node, Leaf):
+            yield low, high, (node,)
+            return
+        slot, end = bisect_right(node.separators, low), bisect_left(node.separators, high) + 1
+        while slot < end:
+            stop = min(slot - slot % count + count, end) if depth == 2 else slot + 1
+            limit = node.separators[stop - 1] if stop < end else high
+            if depth == 2:
+                yield low, limit, tuple([self._child(node, each) for each in range(slot, stop)])
+            else:
+                yield from self._twigs(self._child(node, slot), depth - 1, low, limit, count)
+            slot, low = stop, limit
+
     def count_in(self, low: bytes, high: bytes | None) -> int:
         """The number of records, tombstones included, with low <= key < high. Reads all their leaves."""
         return sum(end - first for _, first, end in self.leaves(low, high))

@@ -11,10 +11,13 @@ Expressions become Python functions over batches (see `compiler`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence, Set
+from copy import copy
 from dataclasses import replace
-from typing import Final, assert_never
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never, cast
 
 from mynode.base.pausing import with_pauses
+from mynode.base.process.imports import LateModule
 from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
@@ -60,6 +63,7 @@ from mynode.sql.execution.row_checks import row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.shared import shared
 from mynode.sql.execution.sort import SortPass, sorted_rows
+from mynode.sql.execution.vectors.choice import chosen_parts, if_large
 from mynode.sql.execution.windows import WindowStep, windowed
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.functions.function import Aggregate
@@ -82,6 +86,13 @@ from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_col
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
+
+if TYPE_CHECKING:
+    from mynode.sql.execution.vectors import build as vectors
+else:
+    vectors = LateModule("mynode.sql.execution.vectors.build", "large scans")
+
+Operator = TypeVar("Operator", bound=Callable[[ExecutionContext], Any])
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
 """Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
@@ -106,7 +117,7 @@ class Builder:
 
     __slots__ = (
         *("_among_changes", "_built", "_calls_writers", "_in_merge", "_is_deep", "_keeps_rows", "_measures"),
-        *("_partitioned", "tables", "uses_routines"),
+        *("_chosen", "_partitioned", "tables", "uses_routines"),
     )
 
     def __init__(self, tables: Iterable[Table], called: Sequence[Routine] = (), catalog: Catalog | None = None) -> None:
@@ -114,6 +125,8 @@ class Builder:
         self._calls_writers = any(routine.volatility == "v" for routine in called)
         self.tables = {table.key: TableRows(table) for table in tables}
         self._built: dict[int, Batches] = {}
+        self._chosen: dict[int, list[plan.Scan]] = {}
+        """The nodes that may run on vectors, by `id()`, with their large scans."""
         self._among_changes = self._in_merge = False
         self._is_deep = False
         self._keeps_rows = False
@@ -326,6 +339,8 @@ class Builder:
         """The operator of a node. The lowest nodes are built first, because a chain of joins can be hundreds deep."""
         if id(node) in self._built:
             return self._built.pop(id(node))
+        if not self.uses_routines:
+            self._chosen.update((id(top), scans) for top, scans in chosen_parts(node))
         waiting = [node]
         for each in waiting:  # the list grows during the loop
             waiting += self._sources(each)
@@ -338,16 +353,44 @@ class Builder:
         """The nodes whose operators feed this node's operator."""
         if not isinstance(node, plan.Project):
             return inputs(node)
-        source = _below_filter(node.input)[0]
+        source = self._below_filter(node.input)[0]
         return inputs(source) if self._is_merged(source) else (source,)
 
     def _is_merged(self, node: plan.QueryNode) -> bool:
         """Whether the operator of this node also does the filter and the projection directly above it."""
-        return isinstance(node, plan.Join) and node.kind is plan.JoinKind.INNER and not self._measures
+        is_inner = isinstance(node, plan.Join) and node.kind is plan.JoinKind.INNER
+        return is_inner and not self._measures and id(node) not in self._chosen
+
+    def _below_filter(self, node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:
+        """For an ordinary filter, its input and its condition; for other nodes, the node and None."""
+        if isinstance(node, plan.Filter) and not node.kept and id(node) not in self._chosen:
+            return node.input, node.condition
+        return node, None
 
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)
-        return measured(operator, node) if self._measures else operator
+        if (scans := self._chosen.get(id(node))) is not None:
+            is_whole = any(isinstance(each.access, plan.FullScan) for each in scans)
+            ranges = [] if is_whole else list(map(self.limits, scans))
+            operator = if_large(ranges, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
+        return self.measured(operator, node)
+
+    def measured(self, operator: Operator, node: plan.QueryNode) -> Operator:
+        """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
+        return cast(Operator, measured(operator, node)) if self._measures else operator
+
+    def _fresh(self) -> Builder:
+        """A builder for more operators of the same statement, which may be built while it runs."""
+        builder = copy(self)
+        builder._built, builder._chosen = {}, {}
+        return builder
+
+    def limits(self, node: plan.Scan) -> Limits:
+        """The keys that a scan of a whole path or of one range reads."""
+        if node.path is None:
+            rows = self.tables[node.table.key]
+            return whole((rows.low, rows.high))
+        return _limits(node.path, node.access) if isinstance(node.access, plan.KeyRange) else whole(node.path.limits)
 
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
@@ -461,7 +504,7 @@ class Builder:
 
     def _project(self, node: plan.Project) -> Batches:
         """A projection, and the filter directly below it, as one operator."""
-        source, condition = _below_filter(node.input)
+        source, condition = self._below_filter(node.input)
         if isinstance(source, plan.Join) and self._is_merged(source):
             return self._inner_join(source, condition, node.values)
         compiler = Compiler(source.columns)
@@ -635,11 +678,6 @@ def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execut
 def _fires_triggers(node: plan.ChangePlan) -> bool:
     cascaded = () if node.foreign_keys is None else node.foreign_keys.cascaded
     return bool(node.table.triggers) or any(each.rules.table.triggers for each in cascaded)
-
-
-def _below_filter(node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:
-    """For an ordinary filter, its input and its condition; for other nodes, the node and None."""
-    return (node.input, node.condition) if isinstance(node, plan.Filter) and not node.kept else (node, None)
 
 
 def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:

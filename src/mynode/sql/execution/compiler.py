@@ -73,6 +73,13 @@ class Compiler:
             f"def f(rows, c):\n p = c.parameters\n return [{row} for r in {self._source.batch(row, test)}{test}]"
         )
 
+    def each(self, value: Expression) -> Callable[[Sequence[Row], Context], list[Value]]:
+        """One value for each row."""
+        text = self._source.value(value).text
+        return self._source.function(
+            f"def f(rows, c):\n p = c.parameters\n return [{text} for r in {self._source.batch(text)}]"
+        )
+
     def values(self, values: Sequence[Expression]) -> ContextFunction:
         """One row of values that use no input row."""
         return self._source.function(f"def f(c):\n p = c.parameters\n return {self._source.row(values)}")

@@ -1,0 +1,142 @@
+"""Cuts a range of keys into stretches of some ten thousand rows, and keeps what was computed from each.
+
+A stretch is what lies below a few neighbouring **twigs**, the inner nodes whose children are leaves. The nodes of a
+committed tree never change, and a write copies the twig above its leaf. So whatever is kept for the same twigs and the
+same keys cannot be stale, and a write affects only the stretch that it falls into. Finding a stretch reads no leaf.
+
+    inner node          ┌───────────────┴───────────────┐
+    twigs              t0  t1  …  t15 │ t16  …  t31 │ t32 …
+    stretches                 0       │      1      │   2
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from itertools import count
+from typing import Any, Final, Protocol
+from weakref import ref
+
+from mynode.base.frozen import Frozen
+from mynode.base.limits import DECODED_COLUMNS_BYTES
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.storage.nodes import Node
+from mynode.storage.tree import Tree
+
+TWIGS: Final = 16
+"""The twigs of a stretch. Each has about 2,300 rows, and at most 4,096."""
+
+
+class Stretch(Frozen):
+    """The keys with low <= key < high.
+
+    Attributes:
+        twigs: the nodes that decide what these keys hold; none if the transaction sees something else there.
+        reader: reads them, without the writes that the statement has made since its scan began.
+    """
+
+    low: bytes
+    high: bytes
+    twigs: tuple[Node, ...]
+    reader: Transaction
+
+    @property
+    def identity(self) -> Hashable:
+        """Equal for stretches with the same content, for as long as the twigs live."""
+        return self.low, self.high, *map(id, self.twigs)
+
+
+def stretches(transaction: Transaction, low: bytes, high: bytes) -> Iterator[Stretch]:
+    """The stretches of the range, in key order, as the transaction sees it now. Nothing enters the read set.
+
+    Where the transaction has written, or sees a past or an overlay, the whole range is one stretch without twigs.
+    """
+    view = transaction.view
+    if type(view) is not ReadView or type(view.tree) is not Tree or transaction.has_written_in(low, high):
+        return iter((Stretch(low, high, (), transaction),))
+    reader = Transaction(view, record_reads=False)
+    return (Stretch(*part, reader) for part in view.tree.twigs(low, high, TWIGS))
+
+
+class Sized(Protocol):
+    """Something that knows how much memory it takes."""
+
+    @property
+    def size_bytes(self) -> int:
+        """The approximate size."""
+
+
+class _Entry:
+    __slots__ = ("items", "size_bytes", "used", "watches")
+
+    def __init__(self, watches: list[ref[Node]]) -> None:
+        self.items: dict[Hashable, Any] = {}
+        self.size_bytes = 0
+        self.used = 0
+        self.watches = watches
+
+
+class StretchCache:
+    """Keeps items for stretches, until one of their twigs is freed or the room is needed.
+
+    A scan never evicts what was used since it began. So if a table is too large, each scan still finds its first part.
+
+    Attributes:
+        limit_bytes: how much memory all items may take.
+    """
+
+    def __init__(self) -> None:
+        self.limit_bytes = DECODED_COLUMNS_BYTES
+        self._entries: dict[Hashable, _Entry] = {}
+        """Any thread that frees a twig removes its entries, so loops run over copies."""
+        self._clock = count(1)
+
+    @property
+    def kept_bytes(self) -> int:
+        """How much memory the items take."""
+        return sum([entry.size_bytes for entry in list(self._entries.values())])
+
+    def now(self) -> int:
+        """The time for `keep`, which a scan takes when it begins."""
+        return next(self._clock)
+
+    def find(self, stretch: Stretch) -> dict[Hashable, Any]:
+        """The items of the stretch, by their names. The caller must not change the dict."""
+        entry = self._entries.get(stretch.identity) if stretch.twigs else None
+        if entry is None:
+            return {}
+        entry.used = self.now()
+        return entry.items
+
+    def keep(self, stretch: Stretch, items: dict[Hashable, Sized], began: int) -> None:
+        """Add items, if there is room or if entries that were not used since `began` can make room."""
+        if not stretch.twigs:
+            return
+        entries, identity = self._entries, stretch.identity
+        known = self.find(stretch)
+        new = {name: item for name, item in items.items() if name not in known}
+        size_bytes = sum([item.size_bytes for item in new.values()])
+        if not self._make_room(size_bytes, began):
+            return
+        entry = entries.get(identity)
+        if entry is None:
+            entry = entries[identity] = _Entry(
+                [ref(twig, lambda _: entries.pop(identity, 0)) for twig in stretch.twigs]
+            )
+        entry.items = {**entry.items, **new}
+        entry.size_bytes += size_bytes
+        entry.used = self.now()
+
+    def _make_room(self, size_bytes: int, began: int) -> bool:
+        missing_bytes = self.kept_bytes + size_bytes - self.limit_bytes
+        if missing_bytes > 0:
+            for identity, entry in sorted(list(self._entries.items()), key=lambda pair: pair[1].used):  # noqa: C414
+                if entry.used >= began or missing_bytes <= 0:
+                    break
+                self._entries.pop(identity, None)
+                missing_bytes -= entry.size_bytes
+        return missing_bytes <= 0
+
+
+COLUMN_CACHE: Final = StretchCache()
+"""Keeps decoded columns for all scans in this process."""

@@ -1,0 +1,26 @@
+"""Runs scans, filters, joins and aggregates over large tables a column at a time, with numpy.
+
+Python spends some tens of nanoseconds on each operation for each row, and a microsecond on a NUMERIC. numpy spends
+about one nanosecond, but needs microseconds to begin. So the parts of a plan that read many rows get a second set of
+operators, which pass batches of some ten thousand rows as vectors (as in MonetDB/X100).
+
+    Sort                      rows
+      Aggregation           ┐ ▲ `build.as_rows`
+        Join                │ vectors
+          Filter, Scan      │ ◄── `decoding`, or the cache of `mvcc.stretches`
+          Limit             ┘ ▲ `build._from_rows`
+            …                 rows
+
+They return the same values, in the same order and with the same errors, as the operators for rows. One rule sees to
+that: whatever has no exact form for vectors is left to the code for rows, be it a value, an expression or a node.
+
+| module | job |
+|---|---|
+| `choice` | which parts of a plan run here, and when; the only module that is loaded without numpy |
+| `columns` | vectors and batches |
+| `decoding`, `scan` | from records to vectors |
+| `expressions`, `arithmetic` | values and conditions |
+| `keys` | numbers for equal keys, which take the place of hash tables |
+| `joins`, `aggregation`, `spilling` | the operators that hold rows |
+| `build` | from plan nodes to operators |
+"""

@@ -1,0 +1,229 @@
+"""Builds the operators on vectors for a part of a plan, and connects them with the operators on rows around them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from itertools import repeat
+from typing import Any, Final, Protocol
+
+import numpy as np
+
+from mynode.base.invariant import unreachable
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due
+from mynode.relation.rows import TableRows
+from mynode.sql import plan
+from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.joins import lookup_joined
+from mynode.sql.execution.scan import Limits
+from mynode.sql.execution.vectors.aggregation import Aggregation, Call
+from mynode.sql.execution.vectors.choice import has_vector_form, lookup_of
+from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, vector_of
+from mynode.sql.execution.vectors.expressions import evaluator, tester
+from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
+from mynode.sql.execution.vectors.scan import ColumnScan
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    ColumnValue,
+    Expression,
+    OuterValue,
+    PlanColumn,
+    columns_of,
+    conjunction,
+    substitute,
+)
+from mynode.sql.plan.parts import nodes, outer_columns
+from mynode.values.sizes import estimated_bytes
+from mynode.values.types import Row
+
+_DISTINCT_VALUE: Final = -1_000_000
+"""The id of the column with the values of aggregates with DISTINCT."""
+_CONVERTED_BYTES: Final = 2 * 2**20
+
+
+class RowBuilder(Protocol):
+    """The builder of the operators on rows."""
+
+    tables: dict[Any, TableRows]
+
+    def query(self, node: plan.QueryNode) -> Batches:
+        """The operator of a node."""
+
+    def limits(self, node: plan.Scan) -> Limits:
+        """The range of keys that a scan reads."""
+
+    def measured(self, operator: Callable[[ExecutionContext], Iterator[Any]], node: plan.QueryNode) -> Any:
+        """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
+
+
+def as_rows(node: plan.QueryNode, builder: RowBuilder) -> Batches:
+    """An operator on rows for a node with a vector form. Columns that nothing uses are NULL."""
+    source = _Builder(builder).operator(node, _used(node))
+    return lambda context: _rows(source(context), node.columns)
+
+
+def _used(node: plan.QueryNode) -> set[PlanColumn]:
+    """The node's columns, without those of scans that the plan does not use."""
+    scans = [each for each in nodes(node) if isinstance(each, plan.Scan)]
+    return set(node.columns) - {scan.table_columns[ordinal] for scan in scans for ordinal in scan.unused}
+
+
+def _rows(batches: Iterable[Batch], columns: Sequence[PlanColumn]) -> Iterator[list[Row]]:
+    for batch in batches:
+        vectors = batch.vectors()
+        for ordinals in portions(np.arange(len(batch))):
+            lists = [
+                vectors[column.id].take(ordinals).to_list() if column.id in vectors else repeat(None, len(ordinals))
+                for column in columns
+            ]
+            rows: list[Row] = list(zip(*lists, strict=True)) if lists else [()] * len(ordinals)
+            for start in range(0, len(rows), ROWS_PER_BATCH):
+                pause_if_due()
+                yield rows[start : start + ROWS_PER_BATCH]
+
+
+def _from_rows(batches: Iterable[list[Row]], columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> Iterator[Batch]:
+    def batch_of(rows: list[Row]) -> Batch:
+        lists = [(column, [row[at] for row in rows]) for at, column in enumerate(columns) if column in wanted]
+        vectors = {each.id: Objects.of(v) if each.deferred else vector_of(v, each.type) for each, v in lists}
+        return Batch(len(rows), vectors)
+
+    waiting: list[Row] = []
+    size_bytes = 0
+    for rows in batches:
+        waiting += rows
+        size_bytes += estimated_bytes(rows)
+        if len(waiting) >= 2 * PYTHON_ROWS or size_bytes > _CONVERTED_BYTES:
+            yield batch_of(waiting)
+            waiting, size_bytes = [], 0
+    if waiting:
+        yield batch_of(waiting)
+
+
+def _ids(columns: Iterable[PlanColumn]) -> set[int]:
+    return {column.id for column in columns}
+
+
+class _Builder:
+    """Each method gets the columns that are wanted of its node, and its operator returns at least these."""
+
+    def __init__(self, rows: RowBuilder) -> None:
+        self._rows = rows
+
+    def _input(self, node: plan.QueryNode, needed: Set[PlanColumn]) -> Vectors:
+        wanted = needed & set(node.columns)
+        if has_vector_form(node):
+            operator: Vectors = self._rows.measured(self.operator(node, wanted), node)
+            return operator
+        source = self._rows.query(node)
+        return lambda context: _from_rows(source(context), node.columns, wanted)
+
+    def operator(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> Vectors:
+        match node:
+            case plan.Scan():
+                scan, limits = self._scan(node, wanted), self._rows.limits(node)
+                return lambda context: scan.batches(limits(context), context)
+            case plan.Barrier():
+                return self._input(node.input, wanted)
+            case plan.Filter():
+                source, test = self._input(node.input, wanted | columns_of([node.condition])), tester(node.condition)
+                return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))
+            case plan.Project():
+                return self._project(node)
+            case plan.Distinct():
+                return self._grouped(node.input, {column: ColumnValue(column) for column in node.columns})
+            case plan.Aggregation():
+                return self._aggregation(node)
+            case plan.Join():
+                join, needed = _hash_join(node, node.keys, node.condition, node.right.columns, wanted)
+                left, right = self._input(node.left, needed), self._input(node.right, needed)
+                return lambda context: join.run(_later(left, context), right(context), context)
+            case plan.LookupJoin():
+                return self._lookup_join(node, wanted)
+        unreachable("the node has a vector form")
+
+    def _scan(self, node: plan.Scan, wanted: Set[PlanColumn], *, by_path: bool = True) -> ColumnScan:
+        table = self._rows.tables[node.table.key]
+        ordinals = {column.id: ordinal for ordinal, column in enumerate(node.table_columns) if column in wanted}
+        return ColumnScan(table, ordinals, node.path.limits if node.path and by_path else (table.low, table.high))
+
+    def _project(self, node: plan.Project) -> Vectors:
+        source = self._input(node.input, columns_of(node.values))
+        values = {column.id: evaluator(value) for column, value in zip(node.columns, node.values, strict=True)}
+
+        def run(context: ExecutionContext) -> Iterator[Batch]:
+            for batch in source(context):
+                yield Batch(len(batch), {id_: value(batch, context) for id_, value in values.items()})
+
+        return run
+
+    def _grouped(self, source: plan.QueryNode, keys: dict[PlanColumn, Expression]) -> Vectors:
+        used = columns_of(keys.values())
+        values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
+        return Aggregation(self._input(source, used), values, (), _ids(used))
+
+    def _aggregation(self, node: plan.Aggregation) -> Vectors:
+        keys = dict(zip(node.columns, node.keys, strict=False))
+        results = list(zip(node.aggregates, node.columns[len(keys) :], strict=True))
+        if node.aggregates and node.aggregates[0].distinct and (argument := node.aggregates[0].argument) is not None:
+            value = PlanColumn(_DISTINCT_VALUE, "", argument.type, nullable=True)
+            source, used = self._grouped(node.input, {**keys, value: argument}), {*keys, value}
+            keys = {column: ColumnValue(column) for column in keys}
+            calls = [Call(call.aggregate, evaluator(ColumnValue(value)), None, each.id) for call, each in results]
+        else:
+            used = columns_of((*node.keys, *node.aggregates))
+            source = self._input(node.input, used)
+            calls = [_call(call, column) for call, column in results]
+        values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
+        return Aggregation(source, values, calls, _ids(used))
+
+    def _lookup_join(self, node: plan.LookupJoin, wanted: Set[PlanColumn]) -> Vectors:
+        lookup, own = lookup_of(node) or unreachable("the join has a vector form"), set(node.left.columns)
+
+        def of_pairs(expression: Expression) -> Expression:
+            def change(part: Expression) -> Expression | None:
+                return ColumnValue(part.column) if isinstance(part, OuterValue) and part.column in own else None
+
+            return substitute(expression, change)
+
+        keys = [(of_pairs(value), column) for value, column in lookup.keys]
+        condition = conjunction(tuple(map(of_pairs, lookup.conditions)))
+        join, needed = _hash_join(node, keys, condition, lookup.scan.table_columns, wanted)
+        columns = [column for column in node.left.columns if column in needed | outer_columns(node.right)]
+        right, bindings = self._rows.query(node.right), [(column.id, at) for at, column in enumerate(columns)]
+        result = columns if node.kind in plan.ONE_SIDED else [*columns, *node.right.columns]
+
+        def look_up(batch: Batch, context: ExecutionContext) -> Iterator[Batch]:
+            rows = lookup_joined(lambda _: _rows([batch], columns), right, bindings, len(node.right.columns), node.kind)
+            return _from_rows(rows(context), result, wanted)
+
+        scan = self._scan(lookup.scan, needed, by_path=False)
+        return scanned_or_looked_up(self._input(node.left, set(columns)), join, scan, lookup.scan.table_rows, look_up)
+
+
+def _call(call: AggregateCall, result: PlanColumn) -> Call:
+    argument = None if call.argument is None else evaluator(call.argument)
+    return Call(call.aggregate, argument, None if call.filter is None else tester(call.filter), result.id)
+
+
+def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:
+    """The batches of an operator that begins only when the first one is needed."""
+    yield from source(context)
+
+
+def _hash_join(
+    node: plan.Join | plan.LookupJoin,
+    keys: Sequence[tuple[Expression, Expression]],
+    condition: Expression | None,
+    right_columns: Sequence[PlanColumn],
+    wanted: Set[PlanColumn],
+) -> tuple[HashJoin, set[PlanColumn]]:
+    """The join, and the columns that it needs from its sides."""
+    kept = {*wanted, *columns_of([] if condition is None else [condition])}
+    left, right = (
+        Side([evaluator(pair[side]) for pair in keys], _ids(kept.intersection(columns)))
+        for side, columns in enumerate((node.left.columns, right_columns))
+    )
+    test = None if condition is None else tester(condition)
+    join = HashJoin(node.kind, left, right, [key.type for _, key in keys], test, _ids(wanted))
+    return join, kept | columns_of([key for pair in keys for key in pair])

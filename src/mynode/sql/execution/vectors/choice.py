@@ -1,0 +1,166 @@
+"""Chooses the parts of a plan that run on vectors. Statements on small tables pay almost nothing for this.
+
+A part begins at a filter, join or aggregation, and reaches down as far as `has_vector_form`. It is chosen if
+
+- it scans more than `LARGE_ROWS` rows of a table, which for a range of keys is checked in each execution,
+- all its rows will be read, because a batch is much more than a LIMIT may need,
+- it does not depend on an outer row, and calls nothing whose order of calls could matter.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from mynode.base.frozen import Frozen
+from mynode.relation.paths import access_paths
+from mynode.sql import plan
+from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.scan import Limits
+from mynode.sql.functions.aggregates import AGGREGATES
+from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression
+from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, outer_columns
+from mynode.values.types import INTEGERS, NUMERIC, Row
+
+LARGE_ROWS = plan.UNKNOWN_ROWS
+"""A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
+_ESTIMATE_ERROR: Final = 10
+"""A range that is estimated to be this much too small is not worth checking in each execution."""
+_MOST_NODES: Final = 200
+"""Larger plans stay with the operators for rows, which need less of Python's stack."""
+
+_EXACT_SUMS: Final = (*INTEGERS, NUMERIC)
+_ORDERLESS: Final = frozenset(("count", "min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
+_AGGREGATES: Final = frozenset(
+    each
+    for each in AGGREGATES
+    if each.name in _ORDERLESS or (each.name in ("sum", "avg") and each.parameter in _EXACT_SUMS)
+)
+"""Those whose result is the same if it is combined from the results for parts of the rows. A sum of floats is not."""
+
+
+def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[plan.Scan]]]:
+    """The top node of each part that may run on vectors, with its scans of large tables."""
+    everything = list(nodes(top))
+    if len(everything) > _MOST_NODES or not any(map(_is_large, everything)):
+        return
+    waiting = [(top, True)]
+    while waiting:
+        node, is_read_whole = waiting.pop()
+        if is_read_whole or isinstance(node, plan.Aggregation):
+            part = list(_part(node))
+            scans = [each for each in part if isinstance(each, plan.Scan) and _is_large(each)]
+            has_work = any(not isinstance(each, plan.Scan | plan.Project | plan.Barrier) for each in part)
+            if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
+                yield node, scans
+                waiting += [(below, True) for each in part for below in _inputs(each) if not has_vector_form(below)]
+                continue
+        waiting += zip(inputs(node), _are_read_whole(node, is_read_whole), strict=False)
+
+
+def _is_large(node: plan.QueryNode) -> bool:
+    if not isinstance(node, plan.Scan) or node.table_rows <= LARGE_ROWS or not has_vector_form(node):
+        return False
+    return isinstance(node.access, plan.FullScan) or estimated_rows(node) * _ESTIMATE_ERROR > LARGE_ROWS
+
+
+def if_large(ranges: Sequence[Limits], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
+    """An operator that uses vectors in the executions in which one of these ranges has many rows."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        count = context.transaction.view.tree.estimated_count
+        is_large = not ranges or any(count(*limits(context)) > LARGE_ROWS for limits in ranges)
+        return (by_vectors() if is_large else by_rows)(context)
+
+    return run
+
+
+def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
+    if has_vector_form(node):
+        yield node
+        for below in _inputs(node):
+            yield from _part(below)
+
+
+def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
+    return (node.left,) if isinstance(node, plan.LookupJoin) else inputs(node)
+
+
+def _are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, bool]:
+    """For the first and the second input, whether the node reads all their rows."""
+    match node:
+        case plan.Limit() | plan.TiedLimit() | plan.Recursion():
+            return False, False
+        case plan.Sort() | plan.Aggregation():
+            return True, True
+        case plan.Join():
+            return is_read_whole, True
+        case plan.Apply():
+            return is_read_whole, not isinstance(node.question, plan.AnyRow)
+        case plan.LookupJoin():
+            return is_read_whole, False
+    return is_read_whole, is_read_whole
+
+
+def has_vector_form(node: plan.QueryNode) -> bool:
+    """Whether there is an operator on vectors for this node."""
+    match node:
+        case plan.Scan():
+            is_in_order = node.path is None or node.path.is_primary or node.bare
+            is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
+            return is_in_order and is_plain and isinstance(node.access, plan.FullScan | plan.KeyRange)
+        case plan.Filter():
+            return not node.kept
+        case plan.Project() | plan.Barrier():
+            return True
+        case plan.Distinct():
+            return bool(node.columns)
+        case plan.Join():
+            return node.kind is not plan.JoinKind.FULL and bool(node.keys)
+        case plan.LookupJoin():
+            return lookup_of(node) is not None
+        case plan.Aggregation():
+            is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
+            return is_simple and not node.more_keys and _has_one_distinct(node.aggregates)
+    return False
+
+
+def _is_stored(scan: plan.Scan) -> bool:
+    return scan.table.partitioning is None and scan.partitions is None
+
+
+def _has_one_distinct(calls: tuple[AggregateCall, ...]) -> bool:
+    """Whether no call has DISTINCT, or all have it for the same values."""
+    if not any(call.distinct for call in calls):
+        return True
+    return all(call.distinct and call.filter is None and call.argument == calls[0].argument for call in calls)
+
+
+class Lookup(Frozen):
+    """The right side of a `LookupJoin` that only finds and filters the rows of a table.
+
+    Attributes:
+        keys: pairs of a value of the outer row, and the column that must equal it.
+    """
+
+    scan: plan.Scan
+    keys: list[tuple[Expression, ColumnValue]]
+    conditions: list[Expression]
+
+
+def lookup_of(join: plan.LookupJoin) -> Lookup | None:
+    """What the right side does; None if it does more than a hash join could."""
+    node, conditions = join.right, []
+    while isinstance(node, plan.Filter | plan.Project):
+        if isinstance(node, plan.Filter):
+            conditions.insert(0, node.condition)
+        elif node.values != tuple(map(ColumnValue, node.columns)):
+            return None
+        node = node.input
+    match node:
+        case plan.Scan(path=path, access=plan.KeyPoints((key,), ()), key=None) if path and _is_stored(node):
+            if path in access_paths(node.table) and not node.is_ordered:
+                columns = [ColumnValue(node.table_columns[column.ordinal]) for column in path.columns]
+                return Lookup(node, list(zip(key, columns, strict=False)), conditions)
+    return None

@@ -1,0 +1,459 @@
+"""Vectors, which hold the values of one column for many rows, and batches of them.
+
+| vector | holds | for example |
+|---|---|---|
+| `Numbers` | an integer or a float for each row | 1.50, NULL, 2.25 as 150, 0, 225 with the scale 2, and a mask |
+| `Objects` | Python values, and for each row the ordinal of its value | 'a', 'b', 'a' as 0, 1, 0 for ['a', 'b'] |
+
+Every type can be `Objects`. `Numbers` are an equivalent form for the types with a `Kind`, as long as the values fit:
+a NaN or a NUMERIC with more than 18 digits does not. Vectors never change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import date
+from decimal import Decimal
+from enum import Enum, auto
+from functools import partial
+from itertools import repeat
+from typing import Any, Final, TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+from mynode.base.pausing import pause_if_due
+from mynode.sql.execution.context import ExecutionContext
+from mynode.values.datetimes import from_microseconds, microseconds_of
+from mynode.values.numeric import EXACT, scale_of
+from mynode.values.sizes import value_bytes
+from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGERS, NUMERIC, TIMESTAMP, TIMESTAMPTZ, SqlType, Value
+
+Array: TypeAlias = NDArray[Any]
+Mask: TypeAlias = NDArray[np.bool_]
+Ordinals: TypeAlias = NDArray[Any]
+
+LIMIT: Final = 2**63
+"""The magnitude that no computed integer may reach."""
+MOST_DIGITS: Final = 18
+POWERS: Final = 10 ** np.arange(MOST_DIGITS + 1, dtype=np.int64)
+EPOCH_DAY: Final = date(1970, 1, 1).toordinal()
+PYTHON_ROWS: Final = 2_048
+"""How many values Python code handles between two pauses."""
+BATCH_ROWS: Final = 65_536
+"""About the most rows of a batch. An operation on them takes a millisecond or less."""
+
+_SAMPLED: Final = 16
+_NARROW: Final = ((2**7, np.int8), (2**15, np.int16), (2**31, np.int32))
+
+
+class Kind(Enum):
+    """What the numbers of a vector mean. Dates count days from 0001-01-01, and times microseconds from 1970."""
+
+    INTEGER = auto()
+    BOOLEAN = auto()
+    NUMERIC = auto()
+    FLOAT = auto()
+    DATE = auto()
+    TIMESTAMP = auto()
+    TIMESTAMPTZ = auto()
+
+
+_KINDS: Final = {
+    **dict.fromkeys(INTEGERS, Kind.INTEGER),
+    BOOLEAN: Kind.BOOLEAN,
+    NUMERIC: Kind.NUMERIC,
+    FLOAT: Kind.FLOAT,
+    DATE: Kind.DATE,
+    TIMESTAMP: Kind.TIMESTAMP,
+    TIMESTAMPTZ: Kind.TIMESTAMPTZ,
+}
+
+
+def kind_of(type_: SqlType) -> Kind | None:
+    """The kind of `Numbers` for this type, if there is one."""
+    return _KINDS.get(type_.base)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Numbers:
+    """A number for each row.
+
+    Attributes:
+        data: integers of any width, or floats. Rows with NULL have an arbitrary number within `most`.
+        nulls: which rows have NULL; None if there are certainly none.
+        most: no integer has a greater magnitude.
+        scale: a NUMERIC is its integer divided by 10 ** scale.
+        scales: the scale with which each NUMERIC is shown; None if it is `scale` for all.
+    """
+
+    kind: Kind
+    data: Array
+    nulls: Mask | None = None
+    most: int = 0
+    scale: int = 0
+    scales: Array | None = None
+
+    @staticmethod
+    def of(kind: Kind, data: Array, nulls: Mask | None = None, scale: int = 0, scales: Array | None = None) -> Numbers:
+        """A vector whose `most` is measured, and whose optional arrays are left out if they say nothing."""
+        most = 0 if kind is Kind.FLOAT or not len(data) else max(int(data.max()), -int(data.min()))
+        nulls = nulls if nulls is not None and nulls.any() else None
+        if scales is not None and (scales if nulls is None else scales[~nulls]).min(initial=scale) == scale:
+            scales = None
+        return Numbers(kind, data, nulls, most, scale, scales)
+
+    def __len__(self) -> int:
+        return len(self.data)
+
+    @property
+    def size_bytes(self) -> int:
+        """The memory that it takes."""
+        return sum([part.nbytes for part in (self.data, self.nulls, self.scales) if part is not None])
+
+    @property
+    def wide(self) -> Array:
+        """The integers with 64 bits, for arithmetic."""
+        return self.data.astype(np.int64, copy=False)
+
+    @property
+    def shown_scales(self) -> Array:
+        """`scales`, even if all are the same."""
+        return np.full(len(self), self.scale, np.int8) if self.scales is None else self.scales
+
+    def take(self, rows: Ordinals | slice) -> Numbers:
+        """The values of these rows."""
+        nulls, scales = (None if part is None else _picked(part, rows) for part in (self.nulls, self.scales))
+        return Numbers(self.kind, _picked(self.data, rows), nulls, self.most, self.scale, scales)
+
+    def compact(self) -> Numbers:
+        """The same values in as little memory as possible."""
+        narrow = next((type_ for limit, type_ in _NARROW if self.most < limit), None)
+        return self if narrow is None or self.kind is Kind.FLOAT else replace(self, data=self.data.astype(narrow))
+
+    def are_null(self) -> Mask:
+        """Which rows have NULL."""
+        return np.zeros(len(self), bool) if self.nulls is None else self.nulls
+
+    def with_nulls(self, nulls: Mask) -> Numbers:
+        """The same values, but NULL in these rows."""
+        return replace(self, nulls=either(self.nulls, nulls))
+
+    def at_scale(self, scale: int) -> Numbers | None:
+        """The same values with integers for a greater scale; None if they do not fit."""
+        if scale == self.scale:
+            return self
+        factor = 10 ** (scale - self.scale)
+        if scale > MOST_DIGITS or self.most * factor >= LIMIT:
+            return None
+        return Numbers(self.kind, self.wide * factor, self.nulls, self.most * factor, scale, self.shown_scales)
+
+    def to_list(self) -> list[Any]:
+        """The Python values. Call it for at most `PYTHON_ROWS` rows."""
+        if self.nulls is None:
+            return _TO_PYTHON[self.kind](self)
+        known = np.flatnonzero(~self.nulls)
+        values = np.full(len(self), None, object)
+        values[known] = _array(_TO_PYTHON[self.kind](self.take(known)))
+        found: list[Any] = values.tolist()
+        return found
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Objects:
+    """Any values, with None for NULL. `values` can have duplicates, and values that no row has."""
+
+    codes: Ordinals
+    values: Array
+
+    @staticmethod
+    def of(values: Sequence[Any]) -> Objects:
+        """A vector with one row for each value."""
+        return Objects(np.arange(len(values)), _array(values))
+
+    def __len__(self) -> int:
+        return len(self.codes)
+
+    @property
+    def size_bytes(self) -> int:
+        """The approximate memory that it takes."""
+        sample = self.values[:: max(1, len(self.values) // _SAMPLED)].tolist()
+        each_bytes = 16 + sum(map(value_bytes, sample)) // max(1, len(sample))
+        return int(self.codes.nbytes) + len(self.values) * each_bytes
+
+    def take(self, rows: Ordinals | slice) -> Objects:
+        """The values of these rows."""
+        return Objects(_picked(self.codes, rows), self.values)
+
+    def trimmed(self) -> Objects:
+        """The same vector with at most as many `values` as rows."""
+        return self if len(self.values) <= len(self) else Objects(np.arange(len(self)), self.values.take(self.codes))
+
+    def compact(self) -> Objects:
+        """The same values in as little memory as possible."""
+        trimmed = self.trimmed()
+        narrow = next(type_ for limit, type_ in _NARROW if len(trimmed.values) <= limit)
+        return Objects(trimmed.codes.astype(narrow), trimmed.values)
+
+    def mapped(self, convert: Callable[[list[Any]], Iterable[Any]], type_: type) -> Array:
+        """For each row, an item that `convert` computes once for each of the `values`."""
+        trimmed = self.trimmed()
+        parts = [np.fromiter(convert(part.tolist()), type_, len(part)) for part in portions(trimmed.values)]
+        return np.concatenate(parts).take(trimmed.codes) if parts else np.empty(0, type_)
+
+    def are_null(self) -> Mask:
+        """Which rows have NULL."""
+        return self.mapped(lambda values: [value is None for value in values], bool)
+
+    def with_nulls(self, nulls: Mask) -> Objects:
+        """The same values, but NULL in these rows."""
+        own = self.trimmed()
+        return Objects(np.where(nulls, np.intp(len(own.values)), own.codes), np.append(own.values, _NULL))
+
+    def to_list(self) -> list[Any]:
+        """The Python values."""
+        found: list[Any] = self.values.take(self.codes).tolist()
+        return found
+
+
+Vector: TypeAlias = Numbers | Objects
+
+
+def _array(values: Sequence[Any]) -> Array:
+    return np.fromiter(values, object, len(values))  # `np.array` would take tuples apart
+
+
+_NULL: Final = _array([None])
+
+
+def _picked(array: Array, rows: Ordinals | slice) -> Array:
+    return array[rows] if isinstance(rows, slice) else array.take(rows)
+
+
+def either(first: Mask | None, second: Mask | None) -> Mask | None:
+    """The rows that are in one of two masks, where None has no rows."""
+    return first if second is None else second if first is None else first | second
+
+
+def portions(array: Array) -> Iterator[Array]:
+    """The array in parts for Python code, with pauses."""
+    for start in range(0, len(array), PYTHON_ROWS):
+        pause_if_due()
+        yield array[start : start + PYTHON_ROWS]
+
+
+def repeated(vector: Vector, length: int) -> Vector:
+    """The only value of a vector, for this many rows."""
+    return vector if len(vector) == length else vector.take(np.zeros(length, np.intp))
+
+
+def only_nulls(length: int) -> Vector:
+    """A vector of any type in which all rows have NULL."""
+    return Objects(np.zeros(length, np.int8), _NULL)
+
+
+# --- conversions ------------------------------------------------------------------------------------------------------
+
+
+def _decimals(numbers: Numbers) -> list[Any]:
+    if numbers.scales is not None:
+        digits = numbers.wide // POWERS.take(numbers.scale - numbers.scales)
+        return list(map(EXACT.scaleb, digits.tolist(), (-numbers.scales).tolist()))
+    return list(map(EXACT.multiply, numbers.data.tolist(), repeat(Decimal(1).scaleb(-numbers.scale))))
+
+
+_TO_PYTHON: Final[Mapping[Kind, Callable[[Numbers], Any]]] = {
+    Kind.INTEGER: lambda numbers: numbers.data.tolist(),
+    Kind.FLOAT: lambda numbers: numbers.data.tolist(),
+    Kind.BOOLEAN: lambda numbers: numbers.data.astype(bool).tolist(),
+    Kind.NUMERIC: _decimals,
+    Kind.DATE: lambda numbers: (numbers.wide - EPOCH_DAY).view("M8[D]").tolist(),
+    Kind.TIMESTAMP: lambda numbers: numbers.wide.view("M8[us]").tolist(),
+    Kind.TIMESTAMPTZ: lambda numbers: list(map(partial(from_microseconds, aware=True), numbers.data.tolist())),
+}
+_FROM_PYTHON: Final[Mapping[Kind, Callable[[Any], Any]]] = {
+    Kind.INTEGER: int,
+    Kind.BOOLEAN: int,
+    Kind.FLOAT: float,
+    Kind.DATE: date.toordinal,
+    Kind.TIMESTAMP: microseconds_of,
+    Kind.TIMESTAMPTZ: microseconds_of,
+}
+
+
+def as_numbers(vector: Vector, kind: Kind) -> Numbers | None:
+    """The vector as `Numbers`; None if a value does not fit."""
+    if isinstance(vector, Numbers):
+        return vector
+    trimmed = vector.trimmed()
+    parts = [_numbers(part.tolist(), kind) for part in portions(trimmed.values)] or [_numbers([], kind)]
+    found = [part for part in parts if part is not None]
+    joined = _joined_numbers(found) if len(found) == len(parts) else None
+    return None if joined is None else joined.take(trimmed.codes)
+
+
+def _numbers(values: list[Any], kind: Kind) -> Numbers | None:
+    nulls = np.fromiter([value is None for value in values], bool, len(values))
+    scale, scales = 0, None
+    if kind is Kind.NUMERIC:
+        if not all(value is None or (value.is_finite() and value.adjusted() < MOST_DIGITS) for value in values):
+            return None
+        shown = [0 if value is None else scale_of(value) for value in values]
+        scale = max(shown, default=0)
+        if scale > MOST_DIGITS:
+            return None
+        scales = np.array(shown, np.int8)
+        items = [0 if value is None else int(value.scaleb(scale, EXACT)) for value in values]
+    else:
+        convert = _FROM_PYTHON[kind]
+        items = [0 if value is None else convert(value) for value in values]
+    try:
+        data = np.array(items, np.float64 if kind is Kind.FLOAT else np.int64)
+    except OverflowError:
+        return None
+    return None if kind is Kind.FLOAT and np.isnan(data).any() else Numbers.of(kind, data, nulls, scale, scales)
+
+
+def as_objects(vector: Vector) -> Objects:
+    """The vector as `Objects`."""
+    if isinstance(vector, Objects):
+        return vector
+    parts = [_array(vector.take(rows).to_list()) for rows in portions(np.arange(len(vector)))]
+    return Objects(np.arange(len(vector)), np.concatenate(parts) if parts else _array([]))
+
+
+def vector_of(values: Sequence[Value], type_: SqlType) -> Vector:
+    """A vector with these values. They become `Numbers` at once where that is cheap."""
+    objects = Objects.of(values)
+    kind = kind_of(type_)
+    found = as_numbers(objects, kind) if kind is Kind.INTEGER or kind is Kind.BOOLEAN or kind is Kind.DATE else None
+    return objects if found is None else found
+
+
+def concatenated(vectors: Sequence[Vector]) -> Vector:
+    """The rows of one or more vectors of the same type."""
+    if len(vectors) == 1:
+        return vectors[0]
+    pause_if_due()
+    kind = next((vector.kind for vector in vectors if isinstance(vector, Numbers)), None)
+    if kind is not None:
+        parts = [found for vector in vectors if (found := as_numbers(vector, kind)) is not None]
+        if len(parts) == len(vectors) and (joined := _joined_numbers(parts)) is not None:
+            return joined
+    objects = list(map(as_objects, vectors))
+    if all(part.values is objects[0].values for part in objects):
+        return Objects(np.concatenate([part.codes for part in objects]), objects[0].values)
+    objects = [part.trimmed() for part in objects]
+    starts = np.cumsum([0, *(len(part.values) for part in objects)])
+    codes = np.concatenate([part.codes + start for part, start in zip(objects, starts, strict=False)])
+    return Objects(codes, np.concatenate([part.values for part in objects]))
+
+
+def _joined_numbers(vectors: Sequence[Numbers]) -> Numbers | None:
+    if len(vectors) == 1:
+        return vectors[0]
+    scale = max(vector.scale for vector in vectors)
+    parts = [found for vector in vectors if (found := vector.at_scale(scale)) is not None]
+    if len(parts) < len(vectors):
+        return None
+    has_nulls, has_scales = any(p.nulls is not None for p in parts), any(p.scales is not None for p in parts)
+    return Numbers(
+        parts[0].kind,
+        np.concatenate([part.data for part in parts]),
+        np.concatenate([part.are_null() for part in parts]) if has_nulls else None,
+        max(part.most for part in parts),
+        scale,
+        np.concatenate([part.shown_scales for part in parts]) if has_scales else None,
+    )
+
+
+# --- batches ----------------------------------------------------------------------------------------------------------
+
+
+class Batch:
+    """Rows as vectors, by the ids of their columns. After `take`, a vector is copied only if it is used."""
+
+    __slots__ = ("_length", "_rows", "_taken", "_vectors")
+
+    def __init__(self, length: int, vectors: Mapping[int, Vector], rows: Ordinals | None = None) -> None:
+        self._length = length
+        self._vectors = vectors
+        self._rows = rows
+        self._taken: dict[int, Vector] = {}
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __getitem__(self, column: int) -> Vector:
+        if self._rows is None:
+            return self._vectors[column]
+        if column not in self._taken:
+            self._taken[column] = self._vectors[column].take(self._rows)
+        return self._taken[column]
+
+    @property
+    def ids(self) -> Iterable[int]:
+        """The ids of its columns."""
+        return self._vectors.keys()
+
+    @property
+    def size_bytes(self) -> int:
+        """The approximate memory of a `compact` batch."""
+        return sum([self[column].size_bytes for column in self.ids])
+
+    def take(self, rows: Ordinals) -> Batch:
+        """These rows."""
+        return Batch(len(rows), self._vectors, rows if self._rows is None else self._rows.take(rows))
+
+    def where(self, mask: Mask) -> Batch:
+        """The rows in the mask."""
+        rows = np.flatnonzero(mask)
+        return self if len(rows) == self._length else self.take(rows)
+
+    def vectors(self, ids: Iterable[int] | None = None) -> dict[int, Vector]:
+        """The vectors of all columns, or of those among `ids` that it has."""
+        return {column: self[column] for column in (self.ids if ids is None else ids) if column in self._vectors}
+
+    def beside(self, more: Mapping[int, Vector], ids: Iterable[int]) -> Batch:
+        """The columns among `ids` that it has, and more columns for the same rows."""
+        return Batch(self._length, {**self.vectors(ids), **more})
+
+    def compact(self, ids: Iterable[int] | None = None) -> Batch:
+        """The same rows, without references to those of other batches."""
+        return Batch(self._length, {column: vector.compact() for column, vector in self.vectors(ids).items()})
+
+
+Vectors: TypeAlias = Callable[[ExecutionContext], Iterator[Batch]]
+"""An operator. Its batches are never empty."""
+
+
+def joined(batches: Sequence[Batch]) -> Batch:
+    """The rows of one or more batches with the same columns."""
+    if len(batches) == 1:
+        return batches[0]
+    vectors = {column: concatenated([batch[column] for batch in batches]) for column in batches[0].ids}
+    return Batch(sum(map(len, batches)), vectors)
+
+
+def enlarged(
+    batches: Iterable[Batch], ids: Iterable[int] | None = None, rows: int = BATCH_ROWS // 8
+) -> Iterator[Batch]:
+    """The same rows in batches of at least `rows` rows, or of some megabytes. Others than `ids` may be left out."""
+    waiting: list[Batch] = []
+    count = size_bytes = 0
+    for batch in batches:
+        if not waiting and len(batch) >= rows:
+            yield batch
+            continue
+        waiting.append(batch.compact(ids))
+        count += len(batch)
+        size_bytes += waiting[-1].size_bytes
+        if count >= rows or size_bytes > _ENLARGED_BYTES:
+            yield joined(waiting)
+            waiting, count, size_bytes = [], 0, 0
+    if waiting:
+        yield joined(waiting)
+
+
+_ENLARGED_BYTES: Final = 4 * 2**20

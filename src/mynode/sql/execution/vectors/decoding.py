@@ -1,0 +1,211 @@
+"""Decodes some columns of many records at once, without making a Python object for each number.
+
+A record is a msgpack array (`relation.records`). The first two bytes of a value tell its length, unless it is long. So
+one step moves from a slot to the next in all records at once:
+
+    records    93 01 a2 61 62 d6 02 …   93 cd 01 00 c0 d6 02 …
+    slot 0        ▲                        ▲
+    slot 1           ▲                              ▲
+    slot 2                    ▲                        ▲
+
+Whatever this cannot walk over, such as an array or a record from before ADD COLUMN, is decoded by the code for rows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from functools import cache
+from typing import Final
+
+import numpy as np
+
+from mynode.relation.records import decode_records
+from mynode.relation.rows import TableRows
+from mynode.sql.execution.vectors.columns import (
+    MOST_DIGITS,
+    POWERS,
+    Array,
+    Kind,
+    Numbers,
+    Objects,
+    Vector,
+    kind_of,
+    vector_of,
+)
+from mynode.values.types import has_rows
+
+_NIL: Final = 0xC0
+_ARRAY_16: Final = 0xDC
+_EXT_8: Final = 0xC7
+_WORD: Final = 8
+_PADDING: Final = bytes(32)
+"""Before and after the records, so that reading a word, or the digits of a NUMERIC, never leaves the buffer."""
+
+_PAYLOADS: Final = {
+    **{0xCC + power: 2**power for power in range(4)},
+    **{0xD0 + power: 2**power for power in range(4)},
+    **{0xD4 + power: 1 + 2**power for power in range(5)},
+    **{0xA0 + length: length for length in range(32)},
+    **dict.fromkeys((*range(0x80), *range(0xE0, 0x100), _NIL, 0xC2, 0xC3), 0),
+    0xCA: 4,
+    0xCB: 8,
+}
+"""For each tag that implies it, the number of bytes that follow."""
+_SHORT: Final = {0xC4: 2, 0xD9: 2, _EXT_8: 3}
+"""For each tag that is followed by a length of one byte, the size of the header."""
+_LONG: Final = {0xC5: (2, 3), 0xDA: (2, 3), 0xC8: (2, 4), 0xC6: (4, 5), 0xDB: (4, 5), 0xC9: (4, 6)}
+"""For the tags with a longer length, the sizes of the length and of the header."""
+_TAGS: Final[dict[Kind, Iterable[int]]] = {
+    Kind.INTEGER: (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4)),
+    Kind.BOOLEAN: (0xC2, 0xC3),
+    Kind.FLOAT: (0xCB,),
+    Kind.DATE: (0xD6,),
+    Kind.TIMESTAMP: (0xD7,),
+    Kind.TIMESTAMPTZ: (0xD7,),
+    Kind.NUMERIC: (_EXT_8, *range(0xD4, 0xD9)),
+}
+
+
+def _tables() -> tuple[Array, Array, Array]:
+    """The size of a value by its first two bytes, or 0; by its tag, the bits of its last word and its sign bit."""
+    sizes, masks, signs = np.zeros((256, 256), np.int16), np.zeros(256, np.int64), np.zeros(256, np.int64)
+    for tag, payload in _PAYLOADS.items():
+        sizes[:, tag] = 1 + payload
+        bits = 8 * (payload - 1 if 0xD4 <= tag <= 0xD8 else max(payload, 1))
+        masks[tag] = -1 if bits >= 64 else 2**bits - 1
+        if tag >= 0xE0 or 0xD0 <= tag <= 0xD2:
+            signs[tag] = 2 ** (bits - 1)
+    for tag, header in _SHORT.items():
+        sizes[:, tag] = header + np.arange(256)
+    masks[[_NIL, 0xC2, 0xC3]] = 0, 1, 1
+    return sizes.ravel(), masks, signs
+
+
+_SIZES, _MASKS, _SIGNS = _tables()
+
+
+@cache
+def _expected(kind: Kind) -> Array:
+    tags = np.zeros(256, bool)
+    tags[[*_TAGS[kind], _NIL]] = True
+    return tags
+
+
+class _Buffer:
+    """The bytes of records, which can be read at any offset as a byte, a pair of bytes, or a big-endian word."""
+
+    def __init__(self, records: Sequence[bytes]) -> None:
+        self.data = b"".join([_PADDING, *records, _PADDING])
+        self.bytes = np.frombuffer(self.data, np.uint8)
+        self.pairs: Array = np.ndarray(len(self.data) - 1, "<u2", self.data, strides=(1,))
+        self._words: Array = np.ndarray(len(self.data) - _WORD + 1, np.int64, self.data, strides=(1,))
+
+    def words(self, offsets: Array) -> Array:
+        return self._words[offsets].view(">i8").astype(np.int64)
+
+    def ends(self, starts: Array) -> Array | None:
+        """Where the values end that begin at these offsets; None if one of them has parts."""
+        sizes = _SIZES.take(self.pairs[starts])
+        ends: Array = starts + sizes
+        if sizes.all():
+            return ends
+        tags = self.bytes.take(starts)
+        for tag, (width, header) in _LONG.items():
+            rows = np.flatnonzero(tags == tag)
+            ends[rows] += header + (self.words(starts[rows] + 1 + width - _WORD) & (256**width - 1))
+        return ends if (ends > starts).all() else None
+
+
+def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int]) -> list[Vector]:
+    """The vectors of the table's columns with these ordinals."""
+    columns = [table.table.columns[ordinal] for ordinal in ordinals]
+    if not columns:
+        return []
+    buffer = _Buffer(records)
+    offsets = _offsets(buffer, records, max(column.slot for column in columns) + 1)
+    if offsets is None or any(has_rows(column.type) for column in columns):
+        rows = decode_records(records)
+        rows = rows if table.arrange is None else list(map(table.arrange, rows))
+        return [vector_of([row[at] for row in rows], column.type) for at, column in zip(ordinals, columns, strict=True)]
+    return [_vector(buffer, *offsets[column.slot : column.slot + 2], kind_of(column.type)) for column in columns]
+
+
+def _offsets(buffer: _Buffer, records: Sequence[bytes], slots: int) -> list[Array] | None:
+    """For each of the first slots, where its values begin; then where the last ones end."""
+    lengths = np.fromiter(map(len, records), np.int64, len(records))
+    starts = np.cumsum(lengths) - lengths + len(_PADDING)
+    tags = buffer.bytes.take(starts)
+    is_wide = tags == _ARRAY_16
+    if np.where(is_wide, buffer.pairs[starts + 1].byteswap(), tags & 0x0F).min() < slots:
+        return None
+    offsets = [starts + 1 + 2 * is_wide]
+    for _ in range(slots):
+        ends = buffer.ends(offsets[-1])
+        if ends is None:
+            return None
+        offsets.append(ends)
+    return offsets
+
+
+def _vector(buffer: _Buffer, starts: Array, ends: Array, kind: Kind | None) -> Vector:
+    tags = buffer.bytes.take(starts).astype(np.intp)
+    found = None
+    if kind is not None and _expected(kind).take(tags).all():
+        found = _numerics(buffer, tags, starts, ends) if kind is Kind.NUMERIC else _numbers(buffer, tags, ends, kind)
+    return _objects(buffer, starts, ends) if found is None else found
+
+
+def _numbers(buffer: _Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | None:
+    signs = _SIGNS.take(tags)
+    data = ((buffer.words(ends - _WORD) & _MASKS.take(tags)) ^ signs) - signs
+    if kind is Kind.FLOAT:
+        data = data.view(np.float64)
+        if np.isnan(data).any():
+            return None
+    return Numbers.of(kind, data, tags == _NIL)
+
+
+def _numerics(buffer: _Buffer, tags: Array, starts: Array, ends: Array) -> Numbers | None:
+    """Reads the texts of NUMERICs, one character of each at a time."""
+    nulls = tags == _NIL
+    firsts = starts + 2 + (tags == _EXT_8)
+    lengths = np.maximum(ends - firsts, 0)
+    if lengths.max() > MOST_DIGITS:
+        return None
+    lengths = lengths.astype(np.int8)
+    data, scales = np.zeros(len(tags), np.int64), np.zeros(len(tags), np.int8)
+    for offset in range(lengths.max()):
+        is_inside = lengths > offset
+        characters = buffer.bytes[offset:].take(firsts) * is_inside
+        if characters.max() > ord("9"):  # NaN or Infinity
+            return None
+        is_digit = characters >= ord("0")
+        data *= is_digit * np.int8(9) + np.int8(1)
+        data += (characters - np.uint8(ord("0"))) * is_digit
+        scales += (characters == ord(".")) * (lengths - np.int8(offset + 1))
+    np.negative(data, out=data, where=buffer.bytes.take(firsts) == ord("-"))
+    scale = int(scales.max())
+    if scales.min() < scale:
+        if (np.abs(data) >= POWERS.take(MOST_DIGITS - scale + scales)).any():
+            return None
+        data *= POWERS.take(scale - scales)
+    return Numbers.of(Kind.NUMERIC, data, nulls, scale, scales)
+
+
+def _objects(buffer: _Buffer, starts: Array, ends: Array) -> Objects:
+    """Any values. Those with the same bytes are decoded once."""
+    data, sizes = buffer.data, ends - starts
+    if sizes.max() <= _WORD:
+        _, firsts, codes = np.unique(
+            buffer.words(starts) >> 8 * (_WORD - sizes), return_index=True, return_inverse=True
+        )
+        distinct = [data[start:end] for start, end in zip(starts[firsts].tolist(), ends[firsts].tolist(), strict=True)]
+    else:
+        encoded = [data[start:end] for start, end in zip(starts.tolist(), ends.tolist(), strict=True)]
+        distinct = list(dict.fromkeys(encoded))
+        if len(distinct) == len(encoded):
+            codes = np.arange(len(encoded))
+        else:
+            ordinals = dict(zip(distinct, range(len(distinct)), strict=True))
+            codes = np.fromiter(map(ordinals.__getitem__, encoded), np.intp, len(encoded))
+    return Objects(codes, Objects.of(decode_records(distinct)).values)

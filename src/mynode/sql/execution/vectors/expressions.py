@@ -1,0 +1,290 @@
+"""Compiles expressions to functions over batches of vectors.
+
+Each part of an expression takes the first of these ways that applies to it:
+
+| part | computed |
+|---|---|
+| uses no column | once for the batch |
+| uses only one column, which has no numbers: `lower(name) LIKE 'a%'` | by Python, for each of the vector's `values` |
+| a function with a kernel (see `arithmetic`) | by numpy, unless the kernel declines |
+| AND, OR, CASE and the like | from their operands, each for the rows that still need it |
+| anything else | by Python: for each different value if it uses one column, or else for each row |
+
+This computes every part for all rows for which the code for rows would compute it, and perhaps for more. So if there is
+no error, that code would have none either. After an error, that code computes the whole expression, and decides.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cache
+from typing import Any, Final, TypeAlias, TypeVar
+
+import numpy as np
+
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import SqlError
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.vectors.arithmetic import Kernel, kernel_of
+from mynode.sql.execution.vectors.columns import (
+    Batch,
+    Kind,
+    Mask,
+    Numbers,
+    Objects,
+    Vector,
+    as_numbers,
+    concatenated,
+    kind_of,
+    portions,
+    repeated,
+    vector_of,
+)
+from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.plan.expressions import (
+    And,
+    Call,
+    Case,
+    CaseValue,
+    Coalesce,
+    ColumnValue,
+    Expression,
+    IsNull,
+    IsTruth,
+    Not,
+    Or,
+    columns_in,
+    rewrite,
+    walk,
+)
+
+Evaluate: TypeAlias = Callable[[Batch, ExecutionContext], Vector]
+"""Computes a value for each row of a batch that is not empty."""
+Test: TypeAlias = Callable[[Batch, ExecutionContext], Mask]
+"""Tells for each row of a batch that is not empty whether a condition has the wanted value."""
+T = TypeVar("T")
+
+_MOST_PARTS: Final = 400
+"""Larger expressions are left to the code for rows, which can compile them in parts."""
+_ONE_ROW: Final = Batch(1, {})
+
+
+def evaluator(expression: Expression) -> Evaluate:
+    """A function that computes the expression. It raises the errors that it would raise for rows."""
+    exact = _by_row(expression)
+    return exact if _is_large(expression) else _checked(_value(expression), exact)
+
+
+def tester(condition: Expression) -> Test:
+    """A function that tells for which rows the condition is TRUE. It raises as `evaluator` does."""
+    exact = _truth(_by_row(IsTruth(condition, True)), True)
+    return exact if _is_large(condition) else _checked(_test(condition, True), exact)
+
+
+def _is_large(expression: Expression) -> bool:
+    return sum(1 for _ in walk(expression)) > _MOST_PARTS
+
+
+def _checked(
+    fast: Callable[[Batch, ExecutionContext], T], exact: Callable[[Batch, ExecutionContext], T]
+) -> Callable[[Batch, ExecutionContext], T]:
+    def run(batch: Batch, context: ExecutionContext) -> T:
+        try:
+            return fast(batch, context)
+        except SqlError:
+            pass  # perhaps in a row, or a part, that does not count
+        return exact(batch, context)
+
+    return run
+
+
+# --- by Python --------------------------------------------------------------------------------------------------------
+
+
+def _by_row(expression: Expression) -> Evaluate:
+    columns = sorted(columns_in(expression), key=lambda column: column.id)
+    compiled = cache(lambda: Compiler(columns).each(expression))
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        values: list[Any] = []
+        for ordinals in portions(np.arange(len(batch))):
+            lists = [batch[column.id].take(ordinals).to_list() for column in columns]
+            values += compiled()(list(zip(*lists, strict=True)) if lists else [()] * len(ordinals), context)
+        return vector_of(values, expression.type)
+
+    return run
+
+
+def _by_python(expression: Expression) -> Evaluate:
+    by_row, columns = _by_row(expression), columns_in(expression)
+    if not columns:
+        return lambda batch, context: repeated(by_row(_ONE_ROW, context), len(batch))
+    if len(columns) > 1:
+        return by_row
+    column = columns.pop().id
+
+    def by_value(batch: Batch, context: ExecutionContext) -> Vector:
+        vector = batch[column]
+        if isinstance(vector, Objects):
+            vector = vector.trimmed()
+            distinct = Objects(np.arange(len(vector.values)), vector.values)
+            return by_row(Batch(len(distinct), {column: distinct}), context).take(vector.codes)
+        if vector.scales is not None or vector.kind is Kind.FLOAT:  # Equal values can differ: 1.0 and 1.00, 0 and -0.
+            return by_row(batch, context)
+        groups, firsts = grouped([vector], len(vector))
+        return by_row(batch.take(firsts), context).take(groups)
+
+    return by_value
+
+
+def _is_for_python(expression: Expression) -> bool:
+    columns = columns_in(expression)
+    return len(columns) <= 1 and all(kind_of(column.type) is None or column.deferred for column in columns)
+
+
+# --- values -----------------------------------------------------------------------------------------------------------
+
+
+def _value(expression: Expression) -> Evaluate:
+    match expression:
+        case ColumnValue(column) if not column.deferred:
+            return lambda batch, _: batch[column.id]
+        case _ if not columns_in(expression):
+            operand = _operand(expression)
+            return lambda batch, context: repeated(operand(batch, context), len(batch))
+        case _ if _is_for_python(expression):
+            pass
+        case Call(function) if (kernel := kernel_of(function)) is not None:
+            return _call(expression, kernel)
+        case Case():
+            return _case(expression)
+        case Coalesce((*first, last)):
+            return _case(Case(None, 0, tuple((Not(IsNull(each)), each) for each in first), last, expression.type))
+        case IsNull() | IsTruth():
+            test = _test(expression, True)
+            return lambda batch, context: Numbers(Kind.BOOLEAN, test(batch, context), None, 1)
+    return _by_python(expression)
+
+
+def _operand(expression: Expression) -> Evaluate:
+    """Like `_value`, but a constant has only one row. It is converted again only if its value has changed."""
+    if columns_in(expression):
+        return _value(expression)
+    compute, kind = cache(lambda: Compiler().values((expression,))), kind_of(expression.type)
+    last: tuple[Any, Vector] | None = None
+
+    def run(_: Batch, context: ExecutionContext) -> Vector:
+        nonlocal last
+        (value,) = compute()(context)
+        found = last
+        if found is None or found[0] is not value:
+            objects = Objects.of([value])
+            numbers = None if kind is None else as_numbers(objects, kind)
+            found = last = value, objects if numbers is None else numbers
+        return found[1]
+
+    return run
+
+
+def _call(call: Call, kernel: Kernel) -> Evaluate:
+    operands, by_python = list(map(_operand, call.arguments)), _by_python(call)
+    kinds = [kind for type_ in call.function.parameters if (kind := kind_of(type_)) is not None]
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        pause_if_due()
+        numbers = [as_numbers(operand(batch, context), kind) for operand, kind in zip(operands, kinds, strict=True)]
+        found = None if None in numbers else kernel(*numbers)
+        return by_python(batch, context) if found is None else found
+
+    return run
+
+
+def _case(case: Case) -> Evaluate:
+    if (operand := case.operand) is not None:
+        plain = rewrite(case, lambda part: operand if isinstance(part, CaseValue) and part.id == case.id else None)
+        return _by_python(case) if _is_large(plain) else _case(replace(case, operand=None, branches=_branches(plain)))
+    branches = [(_test(condition, True), _value(result)) for condition, result in case.branches]
+    otherwise = _value(case.otherwise)
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        rest, ordinals = batch, np.arange(len(batch))
+        places, parts = [], []
+        for test, result in branches:
+            mask = test(rest, context)
+            if mask.any():
+                places.append(ordinals[mask])
+                parts.append(result(rest.where(mask), context))
+                rest, ordinals = rest.where(~mask), ordinals[~mask]
+            if not rest:
+                break
+        else:
+            places.append(ordinals)
+            parts.append(otherwise(rest, context))
+        order = np.empty(len(batch), np.intp)
+        order[np.concatenate(places)] = np.arange(len(batch))
+        return concatenated(parts).take(order)
+
+    return run
+
+
+def _branches(case: Expression) -> tuple[tuple[Expression, Expression], ...]:
+    return case.branches if isinstance(case, Case) else ()
+
+
+# --- conditions -------------------------------------------------------------------------------------------------------
+
+
+def _test(condition: Expression, wanted: bool) -> Test:
+    """The rows for which the condition has the wanted value, and is not NULL."""
+    match condition:
+        case _ if _is_for_python(condition):
+            tested = IsTruth(condition, wanted)  # Like a filter, this stops at an operand that is NULL.
+            return _truth(_by_python(tested), True)
+        case And(operands) | Or(operands):
+            tests = [_test(operand, wanted) for operand in operands]
+            return _every(tests) if isinstance(condition, And) == wanted else _none(_every(list(map(_none, tests))))
+        case Not(operand):
+            return _test(operand, not wanted)
+        case IsTruth(operand, truth):
+            return _test(operand, truth) if wanted else _none(_test(operand, truth))
+        case IsNull(operand):
+            value = _value(operand)
+            return lambda batch, context: value(batch, context).are_null() == wanted
+    return _truth(_value(condition), wanted)
+
+
+def _truth(value: Evaluate, wanted: bool) -> Test:
+    def run(batch: Batch, context: ExecutionContext) -> Mask:
+        vector = value(batch, context)
+        if isinstance(vector, Objects):
+            return vector.mapped(lambda values: [each is wanted for each in values], bool)
+        mask: Mask = vector.data.astype(bool, copy=False)
+        mask = mask if wanted else ~mask
+        return mask if vector.nulls is None else mask & ~vector.nulls
+
+    return run
+
+
+def _none(test: Test) -> Test:
+    return lambda batch, context: ~test(batch, context)
+
+
+def _every(tests: Sequence[Test]) -> Test:
+    """The rows that pass all tests. Each test gets only the rows that have passed those before it."""
+
+    def run(batch: Batch, context: ExecutionContext) -> Mask:
+        rest, ordinals = batch, None
+        for test in tests:
+            passed = np.flatnonzero(test(rest, context))
+            if len(passed) < len(rest):
+                rest, ordinals = rest.take(passed), passed if ordinals is None else ordinals.take(passed)
+            if not rest:
+                break
+        mask = np.full(len(batch), ordinals is None)
+        if ordinals is not None:
+            mask[ordinals] = True
+        return mask
+
+    return run

@@ -1,0 +1,260 @@
+"""Hash joins of vectors. Pairs come in the order of the left side, and for each left row in that of the right side."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from contextlib import ExitStack, closing
+from itertools import chain
+from typing import Final
+
+import numpy as np
+
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import pause_if_due
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.vectors.columns import (
+    BATCH_ROWS,
+    Batch,
+    Mask,
+    Ordinals,
+    Vectors,
+    enlarged,
+    joined,
+    only_nulls,
+)
+from mynode.sql.execution.vectors.expressions import Evaluate, Test
+from mynode.sql.execution.vectors.keys import KeyIndex
+from mynode.sql.execution.vectors.scan import ColumnScan
+from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, without_numbers
+from mynode.sql.plan import ONE_SIDED, JoinKind
+from mynode.values.types import SqlType
+
+_FIRST_KEY: Final = -2
+"""The values of the keys are columns with the ids -2, -3 and so on."""
+
+_LOOKUP_US: Final = 30.0
+_KEPT_ROW_US: Final = 0.01
+_DECODED_ROW_US: Final = 0.8
+"""The approximate cost of looking up the partners of a row, and of scanning a row with and without the cache."""
+
+
+class Side(Frozen):
+    """One input of a join: its keys, and the ids of the columns that the condition or the result needs."""
+
+    keys: Sequence[Evaluate]
+    columns: Set[int]
+
+    def keyed(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """The rows with these columns, and with their keys as further columns."""
+        for batch in batches:
+            keys = {_FIRST_KEY - ordinal: key(batch, context) for ordinal, key in enumerate(self.keys)}
+            yield batch.beside(keys, self.columns)
+
+
+class _Table:
+    """The rows of the right side, without those that have a NULL in their key.
+
+    The partners for the key with the number n are the rows `order[starts[n] : starts[n] + counts[n]]`.
+    """
+
+    def __init__(self, rows: Batch, keys: dict[int, SqlType]) -> None:
+        self.rows = rows
+        self.index = KeyIndex([rows[id_] for id_ in keys], list(keys.values()))
+        self.counts = np.bincount(self.index.numbers, minlength=len(rows))
+        self.is_unique = bool(self.counts.max() == 1)
+        self._layout: tuple[Ordinals, Ordinals] | None = None
+
+    def partners(self, numbers: Ordinals, ordinals: Ordinals | int) -> Ordinals:
+        """For keys with these numbers, the rows that are their first, second or a later partner."""
+        if self._layout is None:
+            pause_if_due()
+            length = len(self.rows)
+            order = np.sort(self.index.numbers.astype(np.int64) * length + np.arange(length)) % length
+            self._layout = order, np.cumsum(self.counts) - self.counts
+        order, starts = self._layout
+        return order.take(starts.take(numbers) + ordinals)
+
+    def pairs(
+        self, rows: Ordinals, numbers: Ordinals, first: int = 0, most: int | None = None
+    ) -> Iterator[tuple[Ordinals, Ordinals]]:
+        """Left rows with their partners, in portions. For each row, `most` partners from the ordinal `first` on."""
+        if self.is_unique:
+            yield rows, self.partners(numbers, 0)
+            return
+        counts = self.counts.take(numbers) - first
+        counts = counts if most is None else np.minimum(counts, most)
+        ends = np.cumsum(counts)
+        for start in range(0, int(ends[-1]), BATCH_ROWS):
+            pause_if_due()
+            stop = min(start + BATCH_ROWS, int(ends[-1]))
+            low, high = np.searchsorted(ends, (start, stop - 1), "right") + np.array((0, 1))
+            begins = ends[low:high] - counts[low:high]
+            inside = np.minimum(ends[low:high], stop) - np.maximum(begins, start)
+            ordinals = np.arange(start + first, stop + first) - np.repeat(begins, inside)
+            yield np.repeat(rows[low:high], inside), self.partners(np.repeat(numbers[low:high], inside), ordinals)
+
+
+class HashJoin:
+    """An inner, left, semi or anti join by equal keys.
+
+    Args:
+        types: the types of the keys.
+        test: a condition for the pairs.
+        wanted: the ids of the columns of the result.
+    """
+
+    def __init__(
+        self, kind: JoinKind, left: Side, right: Side, types: Sequence[SqlType], test: Test | None, wanted: Set[int]
+    ) -> None:
+        self._kind = kind
+        self._left = left
+        self._right = right
+        self._keys = {_FIRST_KEY - ordinal: type_ for ordinal, type_ in enumerate(types)}
+        self._test = test
+        self._wanted = [*wanted, NUMBER]
+
+    def run(self, left: Iterable[Batch], right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """The result. The right side is read first."""
+        return self._run(self._left.keyed(left, context), self._right.keyed(right, context), 0, context)
+
+    def narrowed(self, left: Batch, right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """The rows of the right side whose keys one of these left rows has."""
+        known = self._without_nulls(next(self._left.keyed([left], context)))
+        if known:
+            index = KeyIndex([known[id_] for id_ in self._keys], list(self._keys.values()))
+            for batch in right:
+                rows, _ = index.find([key(batch, context) for key in self._right.keys])
+                if len(rows):
+                    yield batch.take(rows)
+
+    def _without_nulls(self, batch: Batch) -> Batch:
+        return batch.where(~np.logical_or.reduce([batch[id_].are_null() for id_ in self._keys]))
+
+    def _run(
+        self, left: Iterable[Batch], right: Iterable[Batch], depth: int, context: ExecutionContext
+    ) -> Iterator[Batch]:
+        partners = filter(None, map(self._without_nulls, right))
+        with closing(Held(context.memory, depth)) as held:
+            for batch in partners:
+                held.add(batch.compact())
+                if held.must_spill:
+                    results = self._spilled(left, chain(held.close(), partners), depth, context)
+                    yield from results if depth else without_numbers(results)
+                    return
+            if not held.batches and self._kind is JoinKind.INNER:
+                return
+            table = _Table(joined(held.batches), self._keys) if held.batches else None
+            held.batches.clear()
+            for batch in left:
+                pause_if_due()
+                yield from filter(None, self._matched(batch, table, context))
+
+    def _spilled(
+        self, left: Iterable[Batch], right: Iterable[Batch], depth: int, context: ExecutionContext
+    ) -> Iterator[Batch]:
+        with ExitStack() as stack:
+            rights = spread(right, self._keys, depth, context.memory, stack)
+            lefts = spread(numbered(left), self._keys, depth, context.memory, stack)
+            pairs = zip(lefts, rights, strict=True)
+            results = (self._run(read(mine), read(theirs), depth + 1, context) for mine, theirs in pairs if mine)
+            yield from merged(results, context.memory)
+
+    def _matched(self, batch: Batch, table: _Table | None, context: ExecutionContext) -> Iterator[Batch]:
+        rows, numbers = (_NO_ROWS, _NO_ROWS) if table is None else table.index.find([batch[id_] for id_ in self._keys])
+        if self._kind in ONE_SIDED:
+            mask = self._have_partners(batch, table, rows, numbers, context)
+            yield batch.where(mask if self._kind is JoinKind.SEMI else ~mask).beside({}, self._wanted)
+            return
+        done = 0
+        matched = np.zeros(len(batch), bool)
+        for mine, theirs in table.pairs(rows, numbers) if table is not None and len(rows) else ():
+            assert table is not None
+            end = int(mine[-1])  # The last row can have more partners in the next portion.
+            left, right = self._passing(batch, table, mine, theirs, context)
+            if self._kind is JoinKind.LEFT:
+                matched[left] = True
+                alone, done = done + np.flatnonzero(~matched[done:end]), end
+                order = np.argsort(np.concatenate((left, alone)), kind="stable")
+                left, right = (
+                    np.concatenate(both).take(order) for both in ((left, alone), (right, np.full(len(alone), -1)))
+                )
+            yield self._paired(batch.take(left), table.rows, right)
+        if self._kind is JoinKind.LEFT:
+            rest = batch.take(done + np.flatnonzero(~matched[done:]))
+            nulls = {id_: only_nulls(len(rest)) for id_ in self._right.columns if id_ in self._wanted}
+            yield rest.beside(nulls, self._wanted)
+
+    def _paired(self, left: Batch, right: Batch, rows: Ordinals) -> Batch:
+        """The left rows beside these right rows, where -1 stands for NULLs."""
+        vectors = right.take(rows).vectors(self._wanted)
+        if self._kind is JoinKind.LEFT and (nulls := rows < 0).any():
+            vectors = {id_: vector.with_nulls(nulls) for id_, vector in vectors.items()}
+        return left.beside(vectors, self._wanted)
+
+    def _passing(
+        self, batch: Batch, table: _Table, left: Ordinals, right: Ordinals, context: ExecutionContext
+    ) -> tuple[Ordinals, Ordinals]:
+        if self._test is None:
+            return left, right
+        pairs = batch.take(left).beside(table.rows.take(right).vectors(self._right.columns), self._left.columns)
+        mask = self._test(pairs, context)
+        return left[mask], right[mask]
+
+    def _have_partners(
+        self, batch: Batch, table: _Table | None, rows: Ordinals, numbers: Ordinals, context: ExecutionContext
+    ) -> Mask:
+        """Tests ever more partners of the rows that have none so far, because the first one is often enough."""
+        matched = np.zeros(len(batch), bool)
+        if self._test is None or table is None:
+            matched[rows] = True
+            return matched
+        tested, most = 0, 4
+        while len(rows):
+            for left, right in table.pairs(rows, numbers, tested, most):
+                matched[self._passing(batch, table, left, right, context)[0]] = True
+            tested, most = tested + most, 4 * most
+            is_open = ~matched.take(rows) & (table.counts.take(numbers) > tested)
+            rows, numbers = rows[is_open], numbers[is_open]
+        return matched
+
+
+_NO_ROWS: Final = np.zeros(0, np.intp)
+
+
+def scanned_or_looked_up(
+    left: Vectors,
+    join: HashJoin,
+    right: ColumnScan,
+    table_rows: float,
+    look_up: Callable[[Batch, ExecutionContext], Iterator[Batch]],
+) -> Vectors:
+    """A join that the plan does by looking up the partners of each row. One scan of their table can cost much less.
+
+    If the table's columns are not in the cache, it is scanned once look-ups have wasted as much time as decoding them
+    takes. So the time is at most twice that of the better choice, whatever follows.
+
+    A transaction that records its searches always looks up, because a scan would conflict with any write to the table.
+    """
+    wasted_us = 0.0
+
+    def is_worth_a_scan(rows: int, context: ExecutionContext) -> bool:
+        nonlocal wasted_us
+        saved_us = rows * _LOOKUP_US - table_rows * _KEPT_ROW_US
+        if saved_us <= 0 or context.transaction.for_search().record_reads:
+            return False
+        wasted_us += saved_us
+        if wasted_us < table_rows * right.missing_share(context) * _DECODED_ROW_US:
+            return False
+        wasted_us = 0
+        return True
+
+    def run(context: ExecutionContext) -> Iterator[Batch]:
+        for batch in enlarged(left(context), rows=4 * BATCH_ROWS):
+            if is_worth_a_scan(len(batch), context):
+                yield from join.run(
+                    [batch], join.narrowed(batch, right.batches(right.whole, context), context), context
+                )
+            else:
+                yield from look_up(batch, context)
+
+    return run

@@ -1,0 +1,202 @@
+"""Operators on vectors return what those on rows return: the same values, order and errors."""
+
+import subprocess
+import sys
+from collections import Counter
+
+import pytest
+
+from mynode.base.sql_errors import SqlError
+from mynode.mvcc.stretches import COLUMN_CACHE
+from mynode.mvcc.transaction import Transaction
+from mynode.sql.execution.vectors import scan
+from mynode.values.compare import exact
+from tests.support.spilling import spilling
+from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import vectors_everywhere
+
+SETUP = (
+    """CREATE TABLE t (id INT PRIMARY KEY, k INT, big BIGINT, price NUMERIC(9, 2), free NUMERIC, odd NUMERIC, f FLOAT,
+        b BOOLEAN, day DATE, at TIMESTAMP, zoned TIMESTAMPTZ, flag TEXT, s TEXT, u UUID, list INT[], last SMALLINT)""",
+    """INSERT INTO t SELECT g, nullif(g * 7 % 41, 3) - 5, ((g % 63 - 31) * 297528130221121700 + g) >> (g % 9 * 7),
+        nullif(g * 37 % 1000 - 300, 33) / 100.0, round((g % 13 - 4) / 4.0, g % 4),
+        CASE g WHEN 7 THEN 'NaN' WHEN 170 THEN 1e30 WHEN 190 THEN 1e-20 WHEN 240 THEN 999999999999999999 ELSE g % 5 END,
+        CASE g % 90 WHEN 1 THEN '-0' WHEN 2 THEN NULL ELSE (g % 7 / 3.0)::float END, nullif(g % 3, 2) = 0,
+        DATE '1969-06-01' + nullif(g * g % 900, 4), TIMESTAMP '1969-12-30' + nullif(g % 50, 9) * INTERVAL '97.5 min',
+        TIMESTAMPTZ '2026-01-01Z' + g % 4 * INTERVAL '1 day', (ARRAY['A', 'é', '', NULL])[g % 4 + 1],
+        repeat(md5((g % 60)::text), CASE g WHEN 20 THEN 9 WHEN 130 THEN 2100 ELSE g % 3 END), md5((g % 9)::text)::uuid,
+        CASE WHEN g > 200 THEN ARRAY[g % 3, NULL] END, g * 100 FROM generate_series(1, 300) g""",
+    "ALTER TABLE t ADD COLUMN added INT DEFAULT 4",
+    "UPDATE t SET added = id, f = 'NaN' WHERE id BETWEEN 100 AND 104",
+    "DELETE FROM t WHERE id % 29 = 0",
+    "CREATE INDEX ON t (k)",
+)
+QUERIES = (
+    "SELECT * FROM t WHERE id <> 5",
+    "SELECT id, last, added FROM t WHERE id BETWEEN 40 AND 250 AND last > 0",
+    "SELECT id FROM t WHERE price BETWEEN -0.5 AND 2 AND day < DATE '1970-03-01' - INTERVAL '1 day' OR f > 1 OR NOT b",
+    "SELECT id FROM t WHERE NOT (free = 1.5 OR odd > 3 AND flag <> 'A') AND (k < 9) IS NOT FALSE AND big IS NOT NULL",
+    "SELECT id FROM t WHERE s LIKE '%a%' AND k IN (1, 2, 8, NULL) OR at::date = '1969-12-31' AND zoned > '2026-01-02Z'",
+    "SELECT price * (1 - free) + k, price * big, free - 0.001, odd * 2, price / 3, -free FROM t WHERE k <> 0",
+    "SELECT k / 3, k % -4, 100 / nullif(k, 0), big / -7, f * 2 - k, price::float, big::float FROM t WHERE true <> b",
+    "SELECT CASE k % 3 WHEN 0 THEN price WHEN 1 THEN 0 END, coalesce(price, free, 7), extract(year FROM day),"
+    " CASE WHEN b THEN flag WHEN k > 9 THEN s END, free::text, f::text, b AND k > 3, flag || k FROM t WHERE id <> 0",
+    "SELECT id FROM t WHERE k <> 0 AND 100 / k > 9",
+    "SELECT nullif(k, k) + 1 / (id - id) FROM t WHERE id <> 0",
+    "SELECT flag::int FROM t WHERE flag IS NULL",
+    "SELECT 100 / k FROM t WHERE id <> 0",
+    "SELECT last * last FROM t WHERE id <> 0",
+    "SELECT big + big FROM t WHERE id <> 0",
+    "SELECT big::int FROM t WHERE id <> 0",
+    "SELECT f * 1e308 FROM t WHERE id <> 0",
+    "SELECT count(*), count(k), sum(k), sum(abs(big)), sum(price), sum(free), sum(odd), avg(k), avg(free) FROM t",
+    "SELECT count(*), sum(price), avg(k), min(s), bool_or(b) FROM t WHERE k + 0 > 99",
+    "SELECT k, sum(free), min(free), max(free), max(odd), min(f), max(s), min(zoned), every(b) FROM t GROUP BY k",
+    "SELECT flag, b, sum(big), avg(price) FILTER (WHERE k > 30), count(*) FILTER (WHERE b) FROM t GROUP BY 1, 2",
+    "SELECT free, odd, f, count(*) FROM t GROUP BY 1, 2, 3 HAVING count(*) < 3",
+    "SELECT big, at, u, list, sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1, 2, 3, 4",
+    "SELECT flag, count(DISTINCT free), sum(DISTINCT free) FROM t GROUP BY flag",
+    "SELECT DISTINCT s, b FROM t",
+    "SELECT sum(f), string_agg(flag, '') FROM t WHERE id <> 102 AND f < 9",
+    "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.price = b.free AND a.k < b.k",
+    "SELECT a.id, b.day FROM t a JOIN t b ON (a.big, a.flag, a.day, a.odd) = (b.big, b.flag, b.day, b.odd)",
+    "SELECT a.id, b.id, b.flag, b.price FROM t a LEFT JOIN t b ON a.at = b.at AND a.id < b.id - 150",
+    "SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.f = b.f AND b.id + 0 < 0",
+    "SELECT id FROM t a WHERE EXISTS (SELECT FROM t b WHERE a.b = b.b AND b.id = a.id + b.k + 200)",
+    "SELECT id FROM t a WHERE NOT EXISTS (SELECT FROM t b WHERE a.last = b.last + 300)",
+    "SELECT t.id, q.* FROM t JOIN (SELECT free, day FROM t ORDER BY s LIMIT 9) q ON q.free = t.free",
+    "SELECT sum(CASE WHEN id < 0 THEN (SELECT id FROM t) ELSE k END) FROM t JOIN t u USING (id, k)",
+)
+LOOKUPS = (
+    "SELECT a.id, b.s FROM t a JOIN t b ON b.id = a.k AND b.price < a.price WHERE a.s = md5('4')",
+    "SELECT a.id, b.id FROM t a LEFT JOIN t b ON b.k = a.k + 20 WHERE a.s = md5('4')",
+    "SELECT id FROM t a WHERE a.s = md5('4') AND NOT EXISTS (SELECT FROM t b WHERE b.id = a.id + 54)",
+)
+
+
+@pytest.fixture(scope="module")
+def loaded():
+    database = SqlDatabase()
+    for sql in SETUP:
+        database.execute(sql)
+    return database
+
+
+@pytest.fixture(autouse=True)
+def _small_batches(monkeypatch):
+    for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS", "joins.BATCH_ROWS", "spilling._MERGED_ROWS"):
+        monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 60)
+    monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
+
+
+def twin(database):
+    """The same data, without the plans."""
+    other = SqlDatabase()
+    other.view = database.view
+    return other
+
+
+def answer(database, sql):
+    try:
+        return [(exact(row), tuple(map(type, row))) for row in database.rows(sql)]
+    except SqlError as error:
+        return error.message
+
+
+@pytest.fixture
+def decodings(monkeypatch):
+    """The number of records in each call of the decoder."""
+    calls, decoded = [], scan.decoded
+    monkeypatch.setattr(scan, "decoded", lambda records, *more: calls.append(len(records)) or decoded(records, *more))
+    return calls
+
+
+@pytest.mark.parametrize("sql", QUERIES)
+def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
+    expected = answer(twin(loaded), sql)
+    with vectors_everywhere():
+        database = twin(loaded)
+        assert answer(database, sql) == expected
+        assert decodings
+        if "JOIN" in sql or "EXISTS" in sql or "GROUP" in sql:
+            with spilling(1_000) as disk:
+                assert answer(database, sql) == expected
+            assert not disk.open_files
+
+
+@pytest.mark.parametrize("sql", LOOKUPS)
+def test_a_scan_can_replace_lookups(loaded, monkeypatch, sql):
+    assert "Nested Loop" in str(loaded.rows(f"EXPLAIN {sql}"))
+    expected = Counter(answer(twin(loaded), sql))
+    for lookup_us in (0, 1e9):
+        monkeypatch.setattr("mynode.sql.execution.vectors.joins._LOOKUP_US", lookup_us)
+        with vectors_everywhere():
+            assert Counter(answer(twin(loaded), sql)) == expected
+
+
+@pytest.fixture
+def long(monkeypatch):
+    """A table with several stretches."""
+    monkeypatch.setattr("mynode.mvcc.stretches.TWIGS", 1)
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    monkeypatch.setattr("mynode.storage.tree.FAN_OUT", 8)
+    monkeypatch.setattr("mynode.storage.tree.MIN_FILL", 2)
+    monkeypatch.setattr("mynode.storage.tree.MERGE_FILL", 6)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, v INT)")
+    database.execute("INSERT INTO t SELECT g, 1 FROM generate_series(1, 500) g")
+    with vectors_everywhere():
+        yield database
+
+
+def test_a_write_makes_only_its_stretch_be_decoded_again(long, decodings):
+    before = twin(long)
+    assert long.rows("SELECT sum(v) FROM t") == long.rows("SELECT sum(v) FROM t") == [(500,)]
+    assert sum(decodings) == 500
+    long.execute("DELETE FROM t WHERE id = 250")
+    assert long.rows("SELECT sum(v) FROM t") == [(499,)]
+    assert before.rows("SELECT sum(v) FROM t") == [(500,)]
+    assert 500 < sum(decodings) < 600
+
+
+def test_the_cache_is_bounded_and_follows_the_tree(long, decodings, monkeypatch):
+    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 12_000)
+    for _ in range(3):
+        decodings.clear()
+        assert long.rows("SELECT sum(v) FROM t") == [(500,)]
+    assert 0 < sum(decodings) < 500
+    assert 0 < COLUMN_CACHE.kept_bytes <= 12_000
+    long.execute("UPDATE t SET v = 2")
+    long.execute("SELECT 1")
+    assert COLUMN_CACHE.kept_bytes == 0
+
+
+def test_a_transaction_sees_its_writes_and_a_statement_does_not(long):
+    long.rows("SELECT sum(v) FROM t")
+    transaction = Transaction(long.view)
+    for count, shift in ((1_000, 500), (2_000, 1_000)):
+        long.run(transaction, f"INSERT INTO t SELECT id + {shift}, v FROM t WHERE v = 1")
+        assert long.run(transaction, "SELECT sum(v) FROM t").rows == [(count,)]
+    assert long.rows("SELECT sum(v) FROM t") == [(500,)]
+
+
+@pytest.mark.parametrize(("written", "commits"), [(100, False), (400, False), (401, True)])
+def test_what_comes_from_the_cache_is_in_the_read_set(long, written, commits):
+    long.rows("SELECT sum(v) FROM t")
+    transaction = Transaction(long.view)
+    assert long.run(transaction, "SELECT sum(v) FROM t WHERE id BETWEEN 5 AND 400").rows == [(396,)]
+    long.execute("UPDATE t SET v = 0 WHERE id = $1", (written,))
+    assert long.commit(transaction) is commits
+
+
+def test_small_tables_do_not_load_numpy():
+    program = """if True:
+        import sys
+        from tests.support.sql_database import SqlDatabase
+        database = SqlDatabase()
+        database.execute("CREATE TABLE t AS SELECT generate_series(1, 100) AS a")
+        database.execute("SELECT a, count(*) FROM t JOIN t u USING (a) WHERE a > 1 GROUP BY a")
+        sys.exit("numpy" in sys.modules)"""
+    assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
