@@ -59,13 +59,12 @@ def _extensions_in(type_: SqlType) -> Iterator[str | None]:
 def _used(expressions: Iterable[Expression], additions: Additions, *, may_use: bool) -> Additions:
     """Copies of the objects that these nodes use. With `may_use`, a name that is not constant uses all of its kind."""
     names: set[str | None] = set()
-    objects: dict[int, Configuration | Dictionary] = {}
+    objects: dict[int, Added] = {}
     for node in with_pauses(expressions):
         names.update((extension_of(node.type), node.function.extension if isinstance(node, Call) else None))
         name = node.value if isinstance(node, Constant) else None
         if node.type in SEARCH_NAMES and (name is not None or may_use):
-            needed = needed_for(node.type, name, additions)
-            objects.update({each.id: each for each in (*needed.dictionaries, *needed.configurations)})
+            objects.update({each.id: each for each in needed_for(node.type, name, additions).all()})
     return Additions(
         tuple(Extension(each.id, each.schema, each.name) for each in additions.extensions if each.name in names),
         tuple(each for each in objects.values() if isinstance(each, Dictionary)),
@@ -101,8 +100,8 @@ def _class_owners(table: Table, index: Index) -> Iterator[str | None]:
 
 def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, str]]:
     """The dependents other than definitions, each with the statement that drops it."""
-    additions = catalog.additions
-    for each in (*additions.configurations, *additions.dictionaries):
+    own: list[Configuration | Dictionary] = [*catalog.additions.configurations, *catalog.additions.dictionaries]
+    for each in own:
         parts = [part for _, listed in each.mapping for part in listed] if isinstance(each, Configuration) else [each]
         if each.id != dropped.id and any(_is_part_of(part, dropped) for part in parts):
             yield described(each), f"DROP {_KINDS[type(each)]} IF EXISTS {name_of(each)} CASCADE"
@@ -129,10 +128,10 @@ def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, 
             statement = f"ALTER TABLE {shown(table.key, ())} DROP COLUMN IF EXISTS {quoted(column.name)} CASCADE"
             yield f"column {column.name} of table {shown(table.key)}", statement
     for schema in catalog.schemas.values():
-        for own in (each for each in schema.types if dropped.name in _extensions_in(each.type)):
+        for type_ in (each for each in schema.types if dropped.name in _extensions_in(each.type)):
             yield (
-                f"type {own.name}",
-                f"DROP {_word_for(own)} IF EXISTS {quoted(schema.name)}.{quoted(own.name)} CASCADE",
+                f"type {type_.name}",
+                f"DROP {_word_for(type_)} IF EXISTS {quoted(schema.name)}.{quoted(type_.name)} CASCADE",
             )
 
 
@@ -172,10 +171,10 @@ def replace_objects(changed: Mapping[int, Added | None], context: ExecutionConte
     before = context.unrecorded_catalog().additions
     after = before.changed(lambda each: changed.get(each.id, each))
     put_additions(context.transaction, _with_current_dictionaries(after))
-    new: dict[int, Any] = {each.id: each for each in (*after.configurations, *dictionaries(after))}
+    new: dict[int, Any] = {each.id: each for each in _search_objects(after)}
     names = {
         (isinstance(old, Configuration), name_of(old)): name_of(new[old.id])
-        for old in (*before.configurations, *dictionaries(before))
+        for old in _search_objects(before)
         if old.id in new and name_of(old) != name_of(new[old.id])
     }
     new |= {each.id: each for each in after.extensions}
@@ -200,6 +199,10 @@ def replace_objects(changed: Mapping[int, Added | None], context: ExecutionConte
             put_table(context.transaction, replace(table, indexes=indexes))
     if names:
         change_definitions(context.transaction, lambda each: _renamed(each.text, names))
+
+
+def _search_objects(additions: Additions) -> list[Configuration | Dictionary]:
+    return [*additions.configurations, *dictionaries(additions)]
 
 
 def _stores_names(table: Table) -> bool:

@@ -64,7 +64,7 @@ def template_of(options: Sequence[syntax.Option], additions: Additions) -> str:
 
 def with_options(old: Dictionary, options: Sequence[syntax.Option]) -> Dictionary:
     """The dictionary with these options. One without a value is removed."""
-    merged = dict(old.options) | {name: value and value.name for name, value in options}
+    merged = dict(old.options) | {name: None if value is None else value.name for name, value in options}
     new = replace(old, options=tuple((name, value) for name, value in merged.items() if value is not None))
     lexizer(new)
     return new

@@ -54,7 +54,9 @@ def plan_reindex(statement: ast.Reindex, tables: TableNames) -> plan.Compiled:
 
         for table, old, new in work:
             name = f"pg_reindex_{old.id}"
-            create_index(transaction, now(table), replace(new, id=NO_ID, name=name))
+            create_index(
+                transaction, now(table), replace(new, id=NO_ID, name=name), online=transaction.notes.builds_online
+            )
             left = drop_index(transaction, now(table), old)
             indexes = tuple(replace(each, name=old.name) if each.name == name else each for each in left.indexes)
             put_table(transaction, replace(left, indexes=indexes))

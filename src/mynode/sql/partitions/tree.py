@@ -27,6 +27,7 @@ from mynode.relation.records import decode_record
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partition, Partitioning, Table
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.binding.names import TableNames
+from mynode.sql.functions.late import current_additions
 from mynode.sql.partitions.hashing import hash_of_key
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -252,7 +253,7 @@ def key_index(table: Table, keys: Sequence[str]) -> Index:
         ordinal = table.ordinal_of(tree.column) if isinstance(tree, ast.ColumnReference) else None
         return KeyColumn(EXPRESSION, expression=text) if ordinal is None else KeyColumn(ordinal)
 
-    return Index(NO_ID, "", tuple(map(column, keys)))
+    return Index(NO_ID, "", tuple(map(column, keys)), searched_with=current_additions())
 
 
 def ordinals_in(source: Table, target: Table) -> list[int]:

@@ -73,7 +73,7 @@ class _Ready:
     ) -> Row | None:
         """Run the function. Returns the row that it returns."""
         if not isinstance(self._function, Instance):
-            return new and self._function(old, new)
+            return new and self._function(new)
         trigger, names = self.trigger, self._row.names
         rows = [None if row is None else Record(names, row) for row in (new, old)]
         about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event
@@ -176,6 +176,9 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
     found: list[_Ready] = []
     for trigger in table.triggers:
         is_about_others = event == "UPDATE" and trigger.columns and slots.isdisjoint(trigger.columns)
+        if event == "UPDATE" and trigger.function in BUILT_IN_TRIGGERS:  # They run only if one of their texts is set.
+            texts = {column.slot for column in table.columns if column.name in trigger.arguments[2:]}
+            is_about_others = is_about_others or slots.isdisjoint(texts)
         if (
             event in trigger.events
             and trigger.enabled in ("RA" if context.is_replica() else "OA")

@@ -15,7 +15,7 @@ from mynode.values.types import INET, TEXTS, TSQUERY, SqlType, has_rows, is_comp
 
 _OF_VALUES: Final = re.compile(
     "(?:array|bool|bpchar|bytea|char|citext|date|enum|float[48]|inet|int[248]|interval|jsonb|name|numeric|oid|range|"
-    "text|time|timestamp|timestamptz|timetz|tsquery|tsvector|uuid|varchar|multirange|gist_[a-z0-9]+)"
+    "text|time|timestamp|timestamptz|timetz|tsquery|tsvector|uuid|varchar|multirange|gist_[a-z0-9]+|btree_hstore|hash_hstore)"
     "(?:_pattern|_minmax|_minmax_multi|_bloom|_inclusion)?_ops"
 )
 """The classes that index whole values. They have no effect, because each type has only one order here."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache, lru_cache, partial
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from mynode.base.sql_errors import InvalidNameError, UndefinedObjectError
 from mynode.relation.extensions import NO_ADDITIONS, Additions, Configuration, Dictionary
@@ -185,6 +185,6 @@ def with_objects(call: Call) -> Call:
 
 
 @lru_cache(_KEPT_CALLS)
-def _with_objects(function: Function, implementation: partial[Value], needed: Additions) -> Function:
+def _with_objects(function: Function, implementation: partial[Any], needed: Additions) -> Function:
     given = partial(implementation.func, needed)
     return replace(function, implementation=given, rows=function.rows and given)

@@ -100,8 +100,12 @@ def _rebuilt(node: Operation, change: Callable[[Query], Query | None]) -> Query 
         return Part(parts[0]).negated().query
     kept = [ordinal for ordinal, part in enumerate(parts) if part is not None]
     distances = [node.distances[ordinal - 1] for ordinal in kept[1:] if node.distances]
-    left = list(filter(None, parts))
-    return Operation(node.operator, left, distances) if len(left) > 1 else next(iter(left), None)
+    return _operation(node.operator, parts, distances)
+
+
+def _operation(operator: str, parts: Sequence[Query | None], distances: list[int]) -> Query | None:
+    left = [part for part in parts if part is not None]
+    return Operation(operator, left, distances) if len(left) > 1 else left[0] if left else None
 
 
 def indexable(text: str) -> str:
@@ -135,8 +139,7 @@ def rewritten(text: str, target: str, substitute: str) -> str:
         if isinstance(old, Operation) and node.operator == old.operator in (AND, OR):
             rest = _without(list(_operands(node)), list(map(_form, _operands(old))))
             if rest is not None:
-                parts = list(filter(None, (*map(rewrite, rest), new)))
-                return Operation(node.operator, parts) if len(parts) > 1 else next(iter(parts), None)
+                return _operation(node.operator, [*map(rewrite, rest), new], [])
         return _rebuilt(node, rewrite)
 
     return written(rewrite(query))

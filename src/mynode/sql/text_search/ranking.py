@@ -7,11 +7,11 @@ covers, the shortest stretches that match (cover density ranking).
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
 from math import exp, log, log2, sqrt
 from struct import Struct
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
@@ -28,6 +28,8 @@ _SUM_OF_INVERSE_SQUARES: Final = 1.64493406685
 _FARTHEST: Final = 100
 _BY_LOG_LENGTH, _BY_LENGTH, _BY_DISTANCE, _BY_LEXEMES, _BY_LOG_LEXEMES, _BY_ITSELF = 1, 2, 4, 8, 16, 32
 """The bits of the argument `normalization`."""
+
+_Divisors: TypeAlias = Sequence[tuple[int, Callable[[], float]]]
 
 
 def _real(number: float) -> float:
@@ -63,7 +65,7 @@ def rank(given: tuple[Any, ...], vector_text: str, query_text: str, normalizatio
     ]
     needs_all = isinstance(query, Operation) and query.operator in (AND, PHRASE) and len(found) > 1
     result = (_by_nearness if needs_all else _by_frequency)(weights, found)
-    divisors = (
+    divisors: _Divisors = (
         (_BY_LOG_LENGTH, lambda: log2(_length(vector) + 1)),
         (_BY_LENGTH, lambda: _length(vector)),
         (_BY_LEXEMES, lambda: len(vector)),
@@ -132,7 +134,7 @@ def rank_by_covers(given: tuple[Any, ...], vector_text: str, query_text: str, no
             result += mean / (1 + (noise if noise >= 0 else (len(cover) - 1) // 2))
         centres.append((cover[0].position + cover[-1].position) / 2)
     closeness = sum(1 / (after - before) for before, after in pairwise(centres) if after > before)
-    divisors = (
+    divisors: _Divisors = (
         (_BY_LOG_LENGTH, lambda: log(_length(vector) + 1)),
         (_BY_LENGTH, lambda: _length(vector)),
         (_BY_DISTANCE, lambda: len(centres) / closeness if closeness else 1),

@@ -6,7 +6,6 @@ Their arguments are the vector's column, a configuration or the column that name
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
@@ -22,12 +21,9 @@ from mynode.sql.text_search.documents import to_vector
 from mynode.sql.text_search.objects import configuration
 from mynode.values.types import CITEXT, REGCONFIG, TEXTS, TSVECTOR, Row, SqlType
 
-Update: TypeAlias = Callable[[Row | None, Row], Row]
-"""Gets the old row, if there is one, and the new row. Returns the row to write."""
 
-
-def vector_updater(trigger: Trigger, table: Table, additions: Additions) -> Update:
-    """The function of such a trigger. Raises `SqlError` if the trigger or its arguments do not fit."""
+def vector_updater(trigger: Trigger, table: Table, additions: Additions) -> Callable[[Row], Row]:
+    """The function from the new row to the row to write. Raises `SqlError` if the trigger does not fit."""
     function = BUILT_IN_TRIGGERS[trigger.function]
     if trigger.timing != "BEFORE" or not trigger.for_each_row or not {"INSERT", "UPDATE"}.issuperset(trigger.events):
         raise InvalidObjectDefinitionError(f"{function} must be fired BEFORE INSERT or UPDATE, FOR EACH ROW")
@@ -39,11 +35,8 @@ def vector_updater(trigger: Trigger, table: Table, additions: Additions) -> Upda
     source = _ordinal(table, name, (REGCONFIG,), "regconfig") if function.endswith("_column") else None
     if source is None and "." not in name:
         raise InvalidParameterValueError(f'text search configuration name "{name}" must be schema-qualified')
-    watched = texts if source is None else [*texts, source]
 
-    def update(old: Row | None, new: Row) -> Row:
-        if old is not None and old[target] is not None and all(old[each] == new[each] for each in watched):
-            return new
+    def update(new: Row) -> Row:
         named = name if source is None else new[source]
         if named is None:
             raise NullValueNotAllowedError(f'configuration column "{name}" must not be null')
