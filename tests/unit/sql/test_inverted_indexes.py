@@ -1,0 +1,146 @@
+"""Inverted indexes: what they find, how they conflict, and those of older versions."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from mynode.base.errors import OperationRefusedError
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidBinaryRepresentationError
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog, put_table
+from mynode.relation.counters import Numbers
+from mynode.relation.index_check import check_indexes
+from mynode.sql.functions.late import MEMBERS, members
+from mynode.values.late.api import BINARY, PARSERS
+from mynode.values.types import HSTORE, TSQUERY, TSVECTOR
+from tests.support.sql_database import SqlDatabase
+
+WORDS = ("red", "reed", "Rédé", "blue", "a", "x" * 130 + "1", "x" * 130 + "2")
+CONDITIONS = (
+    *(f"tags {symbol} string_to_array($1, ' ')" for symbol in ("@>", "<@", "&&")),
+    "body @> jsonb_build_object('k', to_jsonb(string_to_array($1, ' ')))",
+    "pairs ?| string_to_array($1, ' ')",
+    *(f"words @@ replace($1, ' ', '{between}')::tsquery" for between in ("&", "|", ":*<->", "&!", "|!")),
+    *(
+        "s LIKE '%' || $1",
+        "s ILIKE replace($1, 'e', '_') || '%'",
+        "s ~* replace($1, ' ', '+|^')",
+        "s % $1",
+        "left($1, 9) <% s",
+    ),
+)
+
+
+def text(random):
+    return " ".join(random.choices(WORDS, k=random.randint(1, 3)))
+
+
+def test_a_search_finds_what_a_scan_finds():
+    random, database = Random(1), SqlDatabase(counts_rows=False)
+    for extension in ("pg_trgm", "hstore"):
+        database.execute(f"CREATE EXTENSION {extension}")
+    database.execute(
+        "CREATE TABLE t (id INT PRIMARY KEY, s TEXT, tags TEXT[], body JSONB, pairs HSTORE, words TSVECTOR)"
+    )
+    database.execute("CREATE INDEX ON t USING gin (s gin_trgm_ops, tags, body, pairs, words)")
+    for _ in range(60):
+        database.execute(
+            "INSERT INTO t SELECT $1, left($2, 30), a, jsonb_build_object('k', a), hstore(a, a), "
+            "to_tsvector('simple', $2) FROM string_to_array($2, ' ') AS a "
+            "ON CONFLICT (id) DO UPDATE SET (s, tags, body, pairs, words) = "
+            "(excluded.s, excluded.tags, excluded.body, excluded.pairs, excluded.words)",
+            (random.randrange(30), text(random)),
+        )
+    database.execute("DELETE FROM t WHERE tags = '{a}' OR id < 3")
+    assert check_indexes(database.view) == []
+    for condition in CONDITIONS:
+        assert "Inverted" in database.rows(f"EXPLAIN SELECT id FROM t WHERE {condition}", ("a",))[0][0]
+        for wanted in (text(random) for _ in range(8)):
+            scanned = database.rows(f"SELECT id FROM t WHERE coalesce({condition}, false)", (wanted,))
+            assert database.rows(f"SELECT id FROM t WHERE {condition}", (wanted,)) == scanned, (condition, wanted)
+
+
+@pytest.mark.parametrize(
+    ("change", "conflicts"),
+    [
+        ("INSERT INTO t VALUES (90, '{rare,common}')", True),
+        ("UPDATE t SET tags = '{rare,common}' WHERE id = 1", True),
+        ("UPDATE t SET tags = '{rare,common}' WHERE id = 3", True),
+        ("UPDATE t SET tags = '{rare}' WHERE id = 2", True),
+        ("INSERT INTO t VALUES (90, '{common}')", False),
+        ("UPDATE t SET tags = '{other}' WHERE id = 9", False),
+    ],
+)
+def test_a_search_conflicts_with_changes_of_its_result(change, conflicts):
+    database = SqlDatabase(counts_rows=False)
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, tags TEXT[])")
+    database.execute("CREATE INDEX ON t USING gin (tags)")
+    database.execute("INSERT INTO t VALUES (1, '{rare}'), (2, '{rare,common}')")
+    database.execute("INSERT INTO t SELECT generate_series(3, 20), '{common}'")
+    reader = Transaction(database.view)
+    assert database.run(reader, "SELECT id FROM t WHERE tags @> '{common,rare}'").rows == [(2,)]
+    database.execute(change)
+    assert database.commit(reader) is not conflicts
+
+
+def test_reindex_fills_a_gin_index_of_an_older_version(monkeypatch):
+    database, query = SqlDatabase(counts_rows=False), """SELECT body FROM t WHERE body @> '{"a": 1}'"""
+    database.execute("CREATE TABLE t (body JSONB)")
+    database.execute("CREATE INDEX old ON t (body) WHERE false")
+    transaction, table = Transaction(database.view), Catalog.load(database.view).tables["t"]
+    put_table(transaction, replace(table, indexes=(replace(table.indexes[0], classes=("jsonb_path_ops",)),)))
+    database.commit(transaction)
+    database.execute("""INSERT INTO t VALUES ('{"a": 1}'), ('{"a": 2}')""")
+    with monkeypatch.context() as patch:
+        patch.setattr(Numbers, "all_upgraded", lambda _: False)
+        assert database.execute("REINDEX TABLE t").completion.notices[0].severity == "WARNING"
+    assert database.rows(f"EXPLAIN {query}")[0][0].startswith("Seq Scan")
+    database.execute("REINDEX DATABASE mynode")
+    assert database.rows(f"EXPLAIN {query}")[0][0].startswith("Inverted Index Scan using old")
+    assert len(database.rows(query)) == 1
+    assert database.rows("SELECT indexdef FROM pg_indexes") == [
+        ("CREATE INDEX old ON public.t USING gin (body jsonb_path_ops)",)
+    ]
+    assert check_indexes(database.view) == []
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE INDEX ON t USING gin (tags)",
+        "CREATE EXTENSION citext",
+        "CREATE TEXT SEARCH CONFIGURATION c (COPY = simple)",
+        "ALTER TABLE t ADD words TSVECTOR[]",
+        "CREATE TABLE u AS SELECT 'a'::tsquery",
+        "CREATE DOMAIN d AS regconfig",
+        "CREATE TRIGGER r BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(a, b, c)",
+    ],
+)
+def test_nothing_is_stored_that_an_old_node_would_misread(statement, monkeypatch):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (tags TEXT[])")
+    monkeypatch.setattr(Numbers, "all_upgraded", lambda _: False)
+    with pytest.raises((OperationRefusedError, FeatureNotSupportedError), match="all nodes"):
+        database.execute(statement)
+
+
+@pytest.mark.parametrize("extension", MEMBERS)
+def test_the_names_of_late_functions_are_listed(extension):
+    assert {function.name for function in members(extension)} == set(MEMBERS[extension][1].split())
+
+
+@pytest.mark.parametrize(
+    ("type_", "written", "data"),
+    [
+        (TSVECTOR, "a:1,2A é", "00000002 6100 0002 0001 c002 c3a900 0000"),
+        (TSQUERY, "!a:*B <2> b", "00000004 02040002 0100006200 0201 0104016100"),
+        (HSTORE, "k=>v, n=>NULL", "00000002 000000016b 0000000176 000000016e ffffffff"),
+    ],
+)
+def test_binary_formats(type_, written, data):
+    (send, receive), value, data = BINARY[type_], PARSERS[type_](written), bytes.fromhex(data)
+    assert (send(value), receive(data)) == (data, value)
+    for damaged in (*(data[:length] for length in range(len(data))), data + b"\0"):
+        with pytest.raises(InvalidBinaryRepresentationError):
+            receive(damaged)
