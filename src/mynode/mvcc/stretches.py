@@ -18,10 +18,10 @@ from weakref import ref
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import DECODED_COLUMNS_BYTES
+from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.storage.nodes import Node
-from mynode.storage.tree import Tree
 
 TWIGS: Final = 16
 """The twigs of a stretch. Each has about 2,300 rows, and at most 4,096."""
@@ -52,7 +52,8 @@ def stretches(transaction: Transaction, low: bytes, high: bytes) -> Iterator[Str
     Where the transaction has written, or sees a past or an overlay, the whole range is one stretch without twigs.
     """
     view = transaction.view
-    if type(view) is not ReadView or type(view.tree) is not Tree or transaction.has_written_in(low, high):
+    is_overlaid = isinstance(view.tree, OverlaidTree) and not view.tree.is_plain(low, high)
+    if type(view) is not ReadView or is_overlaid or transaction.has_written_in(low, high):
         return iter((Stretch(low, high, (), transaction),))
     reader = Transaction(view, record_reads=False)
     return (Stretch(*part, reader) for part in view.tree.twigs(low, high, TWIGS))

@@ -170,7 +170,7 @@ class Transaction:
 
     def has_written_in(self, low: bytes, high: bytes) -> bool:
         """Whether it may have written a key with low <= key < high."""
-        return bool(self.writes.in_range(low, high))
+        return self.writes.chunks(low, high) is not None
 
     def read_again(self, key: bytes) -> bytes | None:
         """Like `get`, but for a key that the read set already covers."""

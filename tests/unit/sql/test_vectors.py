@@ -28,6 +28,8 @@ SETUP = (
         CASE WHEN g > 200 THEN ARRAY[g % 3, NULL] END, g * 100 FROM generate_series(1, 300) g""",
     "ALTER TABLE t ADD COLUMN added INT DEFAULT 4",
     "UPDATE t SET added = id, f = 'NaN' WHERE id BETWEEN 100 AND 104",
+    "UPDATE t SET day = 'infinity', at = '-infinity', zoned = 'infinity' WHERE id IN (11, 255)",
+    "UPDATE t SET day = '-infinity', at = 'infinity' WHERE id IN (12, 256)",
     "DELETE FROM t WHERE id % 29 = 0",
     "CREATE INDEX ON t (k)",
 )

@@ -163,7 +163,7 @@ class _SpilledSet:
         for part in (self._rows, self._with_nulls, self._table):
             part.close()
 
-    def tested(self, batches: Iterable[list[Row]]) -> Iterator[list[Row]]:
+    def tested(self, batches: Iterable[list[Any]]) -> Iterator[list[Row]]:
         """The last value of each row is its operands, or their `Deferred` error. It is replaced by the result."""
         questions = ((batch, [None if type(row[-1]) is Deferred else row[-1] for row in batch]) for batch in batches)
         for batch, found in self._table.answered(questions, Answering(_are_known)):
@@ -216,7 +216,7 @@ def _any_match(
         known: list[Value] = []
         has_null = False
         for batch in in_batches(rows):
-            values = [row[0] for row in batch if row[0] is not None]
+            values: list[Value] = [row[0] for row in batch if row[0] is not None]
             known = deciding(known + values) if values else known
             has_null |= len(values) < len(batch)
         return _Values(known, has_null)

@@ -15,7 +15,17 @@ from typing import Any, Final, TypeAlias
 
 import numpy as np
 
-from mynode.sql.execution.vectors.columns import EPOCH_DAY, LIMIT, MOST_DIGITS, Array, Kind, Numbers, either, kind_of
+from mynode.sql.execution.vectors.columns import (
+    EPOCH_DAY,
+    LIMIT,
+    MOST_DIGITS,
+    Array,
+    Kind,
+    Numbers,
+    either,
+    kind_of,
+    may_be_infinite,
+)
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.values.casts import MOST
@@ -138,11 +148,15 @@ def _as_float(number: Numbers) -> Numbers | None:
     return Numbers(Kind.FLOAT, number.wide / 10.0**number.scale, number.nulls) if number.most < _EXACT_FLOAT else None
 
 
-def _midnight(day: Numbers) -> Numbers:
+def _midnight(day: Numbers) -> Numbers | None:
+    if may_be_infinite(day):
+        return None
     return Numbers.of(Kind.TIMESTAMP, (day.wide - EPOCH_DAY) * _MICROSECONDS_PER_DAY, day.nulls)
 
 
-def _day(time: Numbers) -> Numbers:
+def _day(time: Numbers) -> Numbers | None:
+    if may_be_infinite(time):
+        return None
     return Numbers.of(Kind.DATE, time.wide // _MICROSECONDS_PER_DAY + EPOCH_DAY, time.nulls)
 
 

@@ -151,7 +151,8 @@ class Lookup(Frozen):
 
 def lookup_of(join: plan.LookupJoin) -> Lookup | None:
     """What the right side does; None if it does more than a hash join could."""
-    node, conditions = join.right, []
+    node = join.right
+    conditions: list[Expression] = []
     while isinstance(node, plan.Filter | plan.Project):
         if isinstance(node, plan.Filter):
             conditions.insert(0, node.condition)

@@ -16,7 +16,6 @@ from dataclasses import dataclass, replace
 from datetime import date
 from decimal import Decimal
 from enum import Enum, auto
-from functools import partial
 from itertools import repeat
 from typing import Any, Final, TypeAlias
 
@@ -26,6 +25,7 @@ from numpy.typing import NDArray
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
 from mynode.values.datetimes import from_microseconds, microseconds_of
+from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
 from mynode.values.numeric import EXACT, scale_of
 from mynode.values.sizes import value_bytes
 from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGERS, NUMERIC, TIMESTAMP, TIMESTAMPTZ, SqlType, Value
@@ -49,7 +49,10 @@ _NARROW: Final = ((2**7, np.int8), (2**15, np.int16), (2**31, np.int32))
 
 
 class Kind(Enum):
-    """What the numbers of a vector mean. Dates count days from 0001-01-01, and times microseconds from 1970."""
+    """What the numbers of a vector mean.
+
+    Dates count days from 0001-01-01, and times microseconds from 1970. Infinite ones are extreme numbers, as on disk.
+    """
 
     INTEGER = auto()
     BOOLEAN = auto()
@@ -199,7 +202,9 @@ class Objects:
     def mapped(self, convert: Callable[[list[Any]], Iterable[Any]], type_: type) -> Array:
         """For each row, an item that `convert` computes once for each of the `values`."""
         trimmed = self.trimmed()
-        parts = [np.fromiter(convert(part.tolist()), type_, len(part)) for part in portions(trimmed.values)]
+        parts: list[Array] = [
+            np.fromiter(convert(part.tolist()), type_, len(part)) for part in portions(trimmed.values)
+        ]
         return np.concatenate(parts).take(trimmed.codes) if parts else np.empty(0, type_)
 
     def are_null(self) -> Mask:
@@ -263,22 +268,41 @@ def _decimals(numbers: Numbers) -> list[Any]:
     return list(map(EXACT.multiply, numbers.data.tolist(), repeat(Decimal(1).scaleb(-numbers.scale))))
 
 
-_TO_PYTHON: Final[Mapping[Kind, Callable[[Numbers], Any]]] = {
+def may_be_infinite(times: Numbers) -> bool:
+    """Whether a vector of dates or times can have an infinite one."""
+    return times.most >= (2**31 if times.kind is Kind.DATE else LIMIT) - 1
+
+
+def _times(times: Numbers) -> list[Any]:
+    is_date, aware = times.kind is Kind.DATE, times.kind is Kind.TIMESTAMPTZ
+    if not aware and not may_be_infinite(times):
+        found: list[Any] = ((times.wide - EPOCH_DAY).view("M8[D]") if is_date else times.wide.view("M8[us]")).tolist()
+        return found
+    numbers = times.data.tolist()
+    if is_date:
+        return [infinite_date(sign) if (sign := sign_of_extreme(n, 32)) else date.fromordinal(n) for n in numbers]
+    return [
+        infinite_timestamp(sign, aware) if (sign := sign_of_extreme(n, 64)) else from_microseconds(n, aware=aware)
+        for n in numbers
+    ]
+
+
+_TO_PYTHON: Final[Mapping[Kind, Callable[[Numbers], list[Any]]]] = {
     Kind.INTEGER: lambda numbers: numbers.data.tolist(),
     Kind.FLOAT: lambda numbers: numbers.data.tolist(),
     Kind.BOOLEAN: lambda numbers: numbers.data.astype(bool).tolist(),
     Kind.NUMERIC: _decimals,
-    Kind.DATE: lambda numbers: (numbers.wide - EPOCH_DAY).view("M8[D]").tolist(),
-    Kind.TIMESTAMP: lambda numbers: numbers.wide.view("M8[us]").tolist(),
-    Kind.TIMESTAMPTZ: lambda numbers: list(map(partial(from_microseconds, aware=True), numbers.data.tolist())),
+    **dict.fromkeys((Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ), _times),
 }
 _FROM_PYTHON: Final[Mapping[Kind, Callable[[Any], Any]]] = {
     Kind.INTEGER: int,
     Kind.BOOLEAN: int,
     Kind.FLOAT: float,
-    Kind.DATE: date.toordinal,
-    Kind.TIMESTAMP: microseconds_of,
-    Kind.TIMESTAMPTZ: microseconds_of,
+    Kind.DATE: lambda day: extreme(day, 32) if isinstance(day, Infinite) else day.toordinal(),
+    **dict.fromkeys(
+        (Kind.TIMESTAMP, Kind.TIMESTAMPTZ),
+        lambda time: extreme(time, 64) if isinstance(time, Infinite) else microseconds_of(time),
+    ),
 }
 
 

@@ -73,7 +73,7 @@ def _tables() -> tuple[Array, Array, Array]:
         sizes[:, tag] = 1 + payload
         bits = 8 * (payload - 1 if 0xD4 <= tag <= 0xD8 else max(payload, 1))
         masks[tag] = -1 if bits >= 64 else 2**bits - 1
-        if tag >= 0xE0 or 0xD0 <= tag <= 0xD2:
+        if tag >= 0xE0 or 0xD0 <= tag <= 0xD2 or tag == 0xD6:
             signs[tag] = 2 ** (bits - 1)
     for tag, header in _SHORT.items():
         sizes[:, tag] = header + np.arange(256)
@@ -127,7 +127,7 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
         rows = decode_records(records)
         rows = rows if table.arrange is None else list(map(table.arrange, rows))
         return [vector_of([row[at] for row in rows], column.type) for at, column in zip(ordinals, columns, strict=True)]
-    return [_vector(buffer, *offsets[column.slot : column.slot + 2], kind_of(column.type)) for column in columns]
+    return [_vector(buffer, offsets[each.slot], offsets[each.slot + 1], kind_of(each.type)) for each in columns]
 
 
 def _offsets(buffer: _Buffer, records: Sequence[bytes], slots: int) -> list[Array] | None:
@@ -157,7 +157,7 @@ def _vector(buffer: _Buffer, starts: Array, ends: Array, kind: Kind | None) -> V
 
 def _numbers(buffer: _Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | None:
     signs = _SIGNS.take(tags)
-    data = ((buffer.words(ends - _WORD) & _MASKS.take(tags)) ^ signs) - signs
+    data: Array = ((buffer.words(ends - _WORD) & _MASKS.take(tags)) ^ signs) - signs
     if kind is Kind.FLOAT:
         data = data.view(np.float64)
         if np.isnan(data).any():
@@ -173,7 +173,8 @@ def _numerics(buffer: _Buffer, tags: Array, starts: Array, ends: Array) -> Numbe
     if lengths.max() > MOST_DIGITS:
         return None
     lengths = lengths.astype(np.int8)
-    data, scales = np.zeros(len(tags), np.int64), np.zeros(len(tags), np.int8)
+    data: Array = np.zeros(len(tags), np.int64)
+    scales: Array = np.zeros(len(tags), np.int8)
     for offset in range(lengths.max()):
         is_inside = lengths > offset
         characters = buffer.bytes[offset:].take(firsts) * is_inside

@@ -72,7 +72,8 @@ class _Table:
             order = np.sort(self.index.numbers.astype(np.int64) * length + np.arange(length)) % length
             self._layout = order, np.cumsum(self.counts) - self.counts
         order, starts = self._layout
-        return order.take(starts.take(numbers) + ordinals)
+        places: Ordinals = starts.take(numbers) + ordinals
+        return order.take(places)
 
     def pairs(
         self, rows: Ordinals, numbers: Ordinals, first: int = 0, most: int | None = None
