@@ -32,7 +32,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.relation.composites import converting, packed, unpacked
 from mynode.relation.schema import Table
-from mynode.values.packing import pack, unpack_value
+from mynode.values.packing import pack, unpack_stored
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import DATE, INTERVAL, JSON, JSONB, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ, UUID, Row, Value
 
@@ -43,7 +43,7 @@ _ARRAY_CODE: Final = 0xDD
 _ARRAY: Final = Struct(">BI")
 _SLOW_TYPES: Final = frozenset((NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB))
 
-decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, ext_hook=unpack_value)
+decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, ext_hook=unpack_stored)
 """The values of a record by slot."""
 
 
@@ -51,7 +51,7 @@ def decode_records(records: Sequence[bytes]) -> list[Row]:
     """The values of many records, in a third of the time: their bytes are joined into one msgpack array of arrays."""
     if len(records) == 1:
         return [decode_record(records[0])]
-    return list(msgpack.unpackb(_joined(records), use_list=False, ext_hook=unpack_value))
+    return list(msgpack.unpackb(_joined(records), use_list=False, ext_hook=unpack_stored))
 
 
 def _joined(records: Sequence[bytes]) -> bytes:
@@ -74,7 +74,7 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
         return Decoder(ROW_CACHE, decode_records)
     slots = tuple(Ext | None if slot in skipped else Any for slot in range(table.slots))
     typed: msgspec.msgpack.Decoder[list[Row]] = msgspec.msgpack.Decoder(
-        GenericAlias(list, GenericAlias(tuple, slots)), ext_hook=lambda code, data: unpack_value(code, bytes(data))
+        GenericAlias(list, GenericAlias(tuple, slots)), ext_hook=lambda code, data: unpack_stored(code, bytes(data))
     )
 
     def decode(records: Sequence[bytes]) -> list[Row]:

@@ -35,6 +35,7 @@ import threading
 import uuid
 from datetime import date, datetime, time
 from decimal import Decimal
+from functools import lru_cache, partial
 from struct import Struct
 from typing import Final
 
@@ -93,6 +94,7 @@ EXTENSION_TYPES: Final = frozenset(
 )
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
+_LAST_DIGIT: Final = ord("9")
 _UUID_BYTES: Final = 16
 _DAY: Final = Struct(">I")
 _MICROSECONDS: Final = Struct(">q")
@@ -228,3 +230,15 @@ def unpack_value(code: int, data: bytes) -> Value:
             return infinite_date(sign) if code == DATE_CODE else infinite_timestamp(sign, code == TIMESTAMPTZ_CODE)
         raise ValueError("a time is out of range") from None
     raise ValueError(f"an extension value of code {code} is not a SQL value")
+
+
+_stored_date: Final = lru_cache(8_192)(partial(unpack_value, DATE_CODE))
+
+
+def unpack_stored(code: int, data: bytes) -> Value:
+    """Like `unpack_value`, for what a node has packed itself. It skips the checks of the most frequent types."""
+    if code == DATE_CODE:
+        return _stored_date(data)
+    if code == NUMERIC_CODE and data[-1] <= _LAST_DIGIT:
+        return Decimal(data.decode())
+    return unpack_value(code, data)

@@ -67,7 +67,8 @@ def ilike(text: str, pattern: str, escape: str) -> bool:
 def _matches(text: str, pattern: str, escape: str, folds: bool) -> bool:
     try:
         if len(text) <= _MOST_TEXT_CHARS and len(pattern) <= _MOST_PATTERN_CHARS:
-            return _expression(pattern, escape, folds).fullmatch(text) is not None
+            longest, expression = _expression(pattern, escape, folds)
+            return longest in text and expression.fullmatch(text) is not None
         return _fits(text, _segments(pattern, escape, folds))
     except _UnfinishedError as error:
         *segments, last = _segments(pattern[:-1], escape, folds)
@@ -81,11 +82,16 @@ class _UnfinishedError(Exception):
 
 
 @lru_cache(_KEPT)
-def _expression(pattern: str, escape: str, folds: bool) -> re.Pattern[str]:
-    """A regular expression for the pattern. Atomic groups keep it from going back over segments already found."""
-    first, *rest = (_source(segment) for segment in _segments(pattern, escape, folds))
+def _expression(pattern: str, escape: str, folds: bool) -> tuple[str, re.Pattern[str]]:
+    """The pattern's longest run of characters, which rejects most texts faster, and a regular expression for it.
+
+    Atomic groups keep the expression from going back over segments already found.
+    """
+    segments = list(_segments(pattern, escape, folds))
+    longest = max((run for segment in segments for _, run in segment.runs), key=len, default="")
+    first, *rest = map(_source, segments)
     between = "".join(f"(?>.*?{source})" for source in rest[:-1] if source)
-    return re.compile(f"{first}{between}.*{rest[-1]}" if rest else first, re.DOTALL)
+    return longest, re.compile(f"{first}{between}.*{rest[-1]}" if rest else first, re.DOTALL)
 
 
 def _source(segment: _Segment) -> str:
