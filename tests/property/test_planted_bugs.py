@@ -113,8 +113,8 @@ BUGS = {
             "validated against the state before the batch",
             Machine,
             "_validate_and_write",
-            "conflict(editor,",
-            "conflict(self._engine.tree,",
+            "self._staging.seen(editor)",
+            "self._staging.seen(self._engine.tree)",
         ),
         Bug(
             "a counter stays where it is",
@@ -131,7 +131,7 @@ BUGS = {
             "a transaction does not see its own writes",
             Transaction,
             "get",
-            "if key in self.writes.values",
+            "if key in writes.values",
             "if False",
         ),
         Bug(
