@@ -101,10 +101,10 @@ def _check(node: plan.Plan, statement: ast.Statement, catalog: Catalog) -> None:
         case plan.DropIndex(indexes), _:
             for key, number in indexes:
                 of = node_of(catalog.tables[key], catalog)
-                name = next(index.name for index in of.table.indexes if index.id == number)
-                if (above := inherited_from(name, of)) is not None:
+                dropped = next(index.name for index in of.table.indexes if index.id == number)
+                if (above := inherited_from(dropped, of)) is not None:
                     raise DependentObjectsError(
-                        f"cannot drop index {name} because index {above} requires it",
+                        f"cannot drop index {dropped} because index {above} requires it",
                         hint=f"You can drop index {above} instead.",
                     )
 
@@ -239,7 +239,9 @@ def _check_new_parts(table: Table, before: Table | None, context: ExecutionConte
     node, catalog = current(table, context), context.unrecorded_catalog()
     table = node.table
     check_unique_keys(node)
-    old = () if before is None else (*indexes_of(before), *before.checks, *before.foreign_keys)
+    old: list[Index | Check | ForeignKey] = (
+        [] if before is None else [*indexes_of(before), *before.checks, *before.foreign_keys]
+    )
     parts: list[Index | Check | ForeignKey] = [*indexes_of(table), *table.checks, *table.foreign_keys]
     known = {(part.name, getattr(part, "id", None)) for part in old}
     new = {part.name for part in parts if (part.name, getattr(part, "id", None)) not in known}

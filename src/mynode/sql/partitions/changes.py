@@ -233,7 +233,7 @@ class _Change:
         row = writer.proposed(own)
         if row is None:
             return None
-        present = conflicts and conflicts.finder(writer.leaf)(self._context.transaction, row)
+        present = None if conflicts is None else conflicts.finder(writer.leaf)(self._context.transaction, row)
         if conflicts is not None and present is not None:
             return conflicts.update and self._upsert(writer, present, row, conflicts.update)
         key = writer.insert(row)
@@ -332,7 +332,7 @@ def change(
     """The function that executes the change. `on_conflict` computes DO UPDATE."""
     event, width = type(node).__name__.upper(), len(node.table.columns)
     clause = node.on_conflict if isinstance(node, plan.Insert) else None
-    setting = node if isinstance(node, plan.Update) else clause and clause.update
+    setting = node if isinstance(node, plan.Update) else None if clause is None else clause.update
     leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=event == "INSERT" and setting is None)
     conflicts = None if clause is None else _Conflicts(clause.written, leaves.root, on_conflict)
 

@@ -102,7 +102,7 @@ def _of_bytes(data: bytes) -> int:
     a, b, c = (a + x) & _32, (b + y) & _32, (c + (z << 8)) & _32
     for bits in (14, 11, 25, 16, 4, 14, 24):
         a, b, c = b, ((c ^ b) - _rotated(b, bits)) & _32, a
-    return a << 32 | b
+    return int(a << 32 | b)
 
 
 def _mixed(a: int, b: int, c: int) -> tuple[int, int, int]:
