@@ -59,6 +59,10 @@ class Configuration(Frozen):
     owner: int = SUPERUSER_ID
     comment: str | None = None
 
+    def __hash__(self) -> int:
+        """Caches look a configuration up for each row, and its mapping is long."""
+        return self.id
+
 
 Added: TypeAlias = Extension | Dictionary | Configuration
 

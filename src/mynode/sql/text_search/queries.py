@@ -13,7 +13,7 @@ from mynode.relation.extensions import Configuration
 from mynode.sql.text_search.documents import lexemes_of
 from mynode.values.late import tsquery
 from mynode.values.late.tsquery import AND, NOT, OR, PHRASE, Operation, Part, Query, Word, words, written
-from mynode.values.late.tsvector import checked
+from mynode.values.late.tsvector import check_length, checked
 
 _NOTHING: Final = Part(None)
 _KEPT_QUERIES: Final = 256
@@ -32,6 +32,7 @@ def parsed(text: str) -> Query | None:
 
 def _lexemes(configuration: Configuration, operator: str, word: Word) -> Part:
     """The lexemes of an operand, joined by the operator. A phrase skips the stop words between them."""
+    check_length(word.lexeme, "tsquery")
     whole, distance = _NOTHING, 0
     for lexeme in lexemes_of(configuration, word.lexeme):
         distance += 1
@@ -58,6 +59,7 @@ def phrase_to_query(configuration: Configuration, text: str) -> str:
 
 def web_to_query(configuration: Configuration, text: str) -> str:
     """`websearch_to_tsquery`: words, "phrases", `or` and `-`. No text is a syntax error."""
+    check_length(text, "tsquery")
     either, both, offset = _NOTHING, _NOTHING, 0
     while not _WEB_END.match(text, offset) and (found := _WEB_OPERAND.match(text, offset)):
         pause_if_due()

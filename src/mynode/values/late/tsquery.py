@@ -26,6 +26,7 @@ from mynode.values.late.tsvector import (
     QUOTED,
     WEIGHTS,
     after_spaces,
+    check_length,
     checked,
     quoted,
     unescaped,
@@ -116,6 +117,7 @@ def _deeper(level: int) -> int:
 
 def parse(text: str, meaning: Callable[[Word], Part] = Part) -> Query | None:
     """The query of a text form. `meaning` can replace each operand. Raises `SqlError`."""
+    check_length(text, "tsquery")
     if after_spaces(text, 0) == len(text):
         return None
     parser = _Parser(text, meaning)

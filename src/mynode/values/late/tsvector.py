@@ -26,6 +26,8 @@ WEIGHTS: Final = "DCBA"
 MAX_LEXEME_BYTES: Final = 2_046
 MAX_BYTES: Final = MIB - 1
 """The limit for the lexemes and occurrences of a vector, and for the lexemes of a query."""
+MAX_TEXT_CHARS: Final = 8 * MIB
+"""The longest text that is read as a vector or a query, so that the parsed form fits in memory."""
 _MOST_OCCURRENCES: Final = 256
 
 QUOTED: Final = r"'(?>(?:[^'\\]++|''|\\.)+)'"
@@ -52,6 +54,12 @@ def checked(lexeme: str) -> str:
     return lexeme
 
 
+def check_length(text: str, type_name: str) -> None:
+    """Raises `ProgramLimitExceededError` if the text is too long to be read."""
+    if len(text) > MAX_TEXT_CHARS:
+        raise ProgramLimitExceededError(f"string is too long for {type_name} (max {MAX_TEXT_CHARS} characters)")
+
+
 def quoted(lexeme: str) -> str:
     """The lexeme as the text forms write it."""
     return "'" + lexeme.replace("'", "''").replace("\\", "\\\\") + "'"
@@ -65,6 +73,7 @@ def after_spaces(text: str, offset: int) -> int:
 
 def parse(text: str) -> Lexemes:
     """The lexemes of any valid text form. Raises `SqlSyntaxError` or `ProgramLimitExceededError`."""
+    check_length(text, "tsvector")
     lexemes: dict[str, list[int]] = {}
     offset = 0
     while (offset := after_spaces(text, offset)) < len(text):
