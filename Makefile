@@ -4,7 +4,7 @@ BIN := .venv/bin
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench test lint unit floors soak metamorphic comparison isolation regression clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench versus test lint unit floors soak metamorphic comparison isolation regression clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -21,6 +21,9 @@ status: .venv/.runtime ## Show every node of that cluster
 bench: .venv/.runtime ## Measure writes and reads on that cluster, 10 seconds each
 	@$(BIN)/mynode bench write --seconds 10
 	@$(BIN)/mynode bench read --seconds 10
+
+versus: .venv/.runtime ## Measure five nodes against a replicated PostgreSQL; needs its server, pgbench and sysbench
+	@$(BIN)/python benches/postgres.py $(OPTIONS)
 
 test: .venv/.dev ## Run lint, types and all tests
 	@log=$$(mktemp); $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \

@@ -60,6 +60,7 @@ class Target:
             self.run("pgbench", "--initialize", "--init-steps=dtpgv")
         if "sysbench" in programs:
             self.sysbench("oltp_read_write", "prepare")
+        self.run("psql", "--no-psqlrc", "--command=ANALYZE")
 
     def rate(self, workload: str, seconds: int) -> float:
         """Transactions a second. Those that lose a conflict are run again, and count once."""
@@ -164,7 +165,7 @@ def chart(rates: Mapping[str, Mapping[str, float]]) -> str:
     unit = room / max(1, *(row[MYNODE] / row[POSTGRESQL] for row in rates.values()))
     shapes = ['<text x="12" y="22" font-weight="bold">Transactions a second, five replicas each</text>']
     for number, (workload, row) in enumerate(rates.items()):
-        top, label = 40 + number * step, escape(workload.replace(":", " × "))
+        top, label = 40 + number * step, escape(workload.replace(":", ", "))
         shapes.append(f'<text x="{left - 10}" y="{top + 21}" text-anchor="end">{label}</text>')
         for y, name, colour in ((top, MYNODE, "#1f6feb"), (top + 17, POSTGRESQL, "#a8b1bb")):
             width = unit * row[name] / row[POSTGRESQL]

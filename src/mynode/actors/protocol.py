@@ -18,6 +18,7 @@
 |                |                  | errands, timekeeper                   |                  |                     |
 | errands        | errands, results | sql_session, numbers, peers           | two a session    | asked again later   |
 | numbers        | `NumberMessage`  | errands                               | one a session    | asked again later   |
+| switchboard    | `Diverted`       | rpc_front, sql_session                | two a session    | never               |
 | formats        | nothing          |                                       |                  |                     |
 | timekeeper     | nothing          |                                       |                  |                     |
 | sweeper        | nothing          |                                       |                  |                     |

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import repeat
 from math import inf
-from typing import Final, Protocol, TypeAlias, assert_never, cast
+from typing import Final, Protocol, TypeAlias, assert_never
 
 import structlog
 import trio
@@ -43,7 +43,7 @@ from mynode.actors.protocol import (
 from mynode.actors.sql_session import Services, run_session
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId
-from mynode.base.invariant import without_message
+from mynode.base.invariant import invariant, without_message
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
 from mynode.base.sql_errors import InFailedTransactionError
 from mynode.relation.roles import ALWAYS, SUPERUSER, Roles
@@ -210,7 +210,8 @@ class RpcFrontActor:
 
     def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
         """See `SessionPort.submit_each`. The connections bound the number of such messages."""
-        ours = cast("Sequence[tuple[Connection, StatementRequest]]", statements)
+        ours = [(connection, request) for connection, request in statements if isinstance(connection, FrontConnection)]
+        invariant(len(ours) == len(statements), "all connections come from `connect`")
         if not self._inbox.post(SubmitEach(ours)):
             for connection, request in ours:
                 connection.refuse(request, ShuttingDownError.of_node())

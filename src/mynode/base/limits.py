@@ -138,7 +138,8 @@ SHORT_PARAMETER_BYTES: Final = 64 * KIB
 SHORT_ROWS_BYTES: Final = 64 * KIB
 SHORT_RESULT_BYTES: Final = 8 * KIB
 SHORT_WRITES_BYTES: Final = 1 * MIB
-"""A statement with a longer text, larger parameters, a larger result or more writes runs alone (`session.short`)."""
+"""A statement with a longer text, larger parameters, more rows, a larger stored result or more writes runs alone
+(`session.short`)."""
 SHORT_TRANSACTION_READS: Final = 64
 SHORT_TRANSACTION_BYTES: Final = 8 * KIB
 """A transaction that has read more keys and ranges, or written more bytes, commits in an entry of its own."""

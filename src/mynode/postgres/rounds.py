@@ -74,7 +74,8 @@ class Codec:
         end = 1 + _INT32(data, 1)[0]
         if len(data) - end > _LONGEST_END:
             return None
-        bind, *others = _requests(data) or [None]
+        requests = _requests(data)
+        bind, others = requests[0] if requests else None, requests[1:]
         if not (isinstance(bind, Bind) and not bind.portal and others in _ENDS and is_ordinary(statement.sql)):
             return None
         if len(bind.values) + len(bind.result_formats) > DECODERS_KEPT or statement.needs_description(bind):

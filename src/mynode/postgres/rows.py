@@ -45,9 +45,9 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
     count = len(encoders)
     if len(rows) > _FEW_ROWS and count:
         return _by_column(encoders, rows)
-    messages = []
+    messages: list[bytes] = []
     for row in rows:
-        parts = []
+        parts: list[bytes] = []
         for encode, value in zip(encoders, row, strict=True):
             if value is None:
                 parts.append(_NULL)

@@ -85,8 +85,7 @@ class Statistics:
         counts.total_s += seconds
         if seconds < counts.least_s or counts.calls == 1:
             counts.least_s = seconds
-        if seconds > counts.most_s:
-            counts.most_s = seconds
+        counts.most_s = max(counts.most_s, seconds)
         self._measures.statements[counts.kind].add(seconds)
         if sqlstate is not None:
             counts.errors += 1

@@ -210,7 +210,7 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
             joined.encode()
             return [*texts]
         form, convert = _USUAL_FORMS[target]
-        return list(map(convert, texts)) if re.fullmatch(f"(?:{form}\0)*+", joined) else None
+        return list(map(convert, texts)) if re.fullmatch(f"(?:{form}\0)*", joined) else None
     except ValueError:  # `parse_text` knows what is wrong.
         return None
 
