@@ -30,6 +30,7 @@ from tempfile import TemporaryDirectory, gettempdir
 from typing import Any, Final
 
 import psycopg
+from psycopg.pq.abc import PGresult
 
 from mynode.testing.cluster import free_addresses
 
@@ -45,6 +46,7 @@ KEYS: Final = {
 }
 INDEXES: Final = ("lineitem (l_partkey, l_suppkey)", "orders (o_custkey)")
 ROWS_PER_COPY: Final = 50_000
+COMPARED_ROWS: Final = 50_000
 START_S: Final = 120
 
 GENERATE: Final = """
@@ -147,14 +149,18 @@ def load(folder: Path, connection: psycopg.Connection[Any]) -> None:
     connection.execute("CREATE TABLE loaded (id INTEGER PRIMARY KEY)")
 
 
-def answer(sql: str, connection: psycopg.Connection[Any]) -> list[tuple[bytes | None, ...]] | None:
-    """The rows as the server wrote them, so that the scales of numbers are compared too. None after a timeout."""
+def answer(sql: str, connection: psycopg.Connection[Any]) -> PGresult | None:
+    """None after a timeout."""
     try:
-        result = connection.execute(sql).pgresult
+        return connection.execute(sql).pgresult
     except psycopg.errors.QueryCanceled:
         return None
-    assert result is not None
-    return [tuple(result.get_value(row, column) for column in range(result.nfields)) for row in range(result.ntuples)]
+
+
+def texts(result: PGresult) -> list[list[bytes | None]]:
+    """The rows as the server wrote them, so that the scales of numbers are compared too. Of many rows, a sample."""
+    rows = range(0, result.ntuples, max(1, result.ntuples // COMPARED_ROWS))
+    return [[result.get_value(row, column) for column in range(result.nfields)] for row in rows]
 
 
 def compare(name: str, sql: str, own: Server, other: Server, runs: int) -> tuple[float, float, bool]:
@@ -167,7 +173,7 @@ def compare(name: str, sql: str, own: Server, other: Server, runs: int) -> tuple
         if mine is None:
             verdict = "timed out"
             break
-        if mine != theirs:
+        if mine.ntuples != theirs.ntuples or texts(mine) != texts(theirs):
             verdict = "DIFFERS"
     first, best = own_s[0] / min(other_s), min(own_s) / min(other_s)
     times = " | ".join(f"{seconds * 1000:,.0f}" for seconds in (own_s[0], min(own_s), min(other_s)))

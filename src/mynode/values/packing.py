@@ -33,6 +33,7 @@ import re
 import struct
 import threading
 import uuid
+from collections.abc import Callable
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import lru_cache, partial
@@ -94,6 +95,8 @@ EXTENSION_TYPES: Final = frozenset(
 )
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
+_extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = msgpack.ExtType._make
+"""Skips the checks of the constructor, which take longer than packing a row."""
 _LAST_DIGIT: Final = ord("9")
 _UUID_BYTES: Final = 16
 _DAY: Final = Struct(">I")
@@ -115,11 +118,13 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         OverflowError: an integer is too wide for msgpack.
         TypeError: the object is not a SQL value.
     """
+    if isinstance(value, Decimal):
+        return _extension((NUMERIC_CODE, format_numeric(value).encode("ascii")))
+    if type(value) is date:
+        return _extension((DATE_CODE, _DAY.pack(value.toordinal())))
     match value:
         case int():
             raise OverflowError("an integer of more than 64 bits")
-        case Decimal():
-            return msgpack.ExtType(NUMERIC_CODE, format_numeric(value).encode("ascii"))
         case InfiniteTimestamp():
             code = TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE
             return msgpack.ExtType(code, _MICROSECONDS.pack(extreme(value, 64)))
