@@ -17,7 +17,7 @@ from mynode.relation.records import ROW_CACHE
 from mynode.sql.execution import context
 from mynode.sql.functions import json_reading
 from mynode.values import json_texts
-from mynode.values.packing import unpack_value
+from mynode.values.packing import unpack_stored
 from tests.support.sql_database import SqlDatabase
 
 ROWS = 1_000
@@ -71,7 +71,7 @@ def test_a_full_cache_makes_room_slowly(database: SqlDatabase, monkeypatch: pyte
 def test_unused_columns_are_not_decoded_unless_the_rows_are_kept(database: SqlDatabase) -> None:
     database.execute("CREATE TABLE n AS SELECT id AS gone, id::numeric AS a, nullif(-id, -1)::numeric AS b FROM t")
     database.execute("ALTER TABLE n DROP COLUMN gone")
-    with patch.object(records, "unpack_value", wraps=unpack_value) as unpack:
+    with patch.object(records, "unpack_stored", wraps=unpack_stored) as unpack:
         assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
     assert unpack.call_count == ROWS
     assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
