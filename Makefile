@@ -4,7 +4,7 @@ BIN := .venv/bin
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench versus test lint unit floors soak metamorphic comparison isolation regression clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench versus test lint unit floors soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -65,6 +65,9 @@ isolation: .venv/.dev ## Run PostgreSQL's isolation specs on three nodes; SPECS=
 regression: .venv/.dev ## Compare PostgreSQL's regression files with PostgreSQL 15; FILES=DIR names src/test/regress/sql of its source
 	@$(BIN)/python -m tests.support.regression_files $(FILES)
 
+applications: .venv/.dev ## Run well-known programs on three nodes; installs them into .venv-applications
+	@$(BIN)/python -m tests.applications.run
+
 clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node; installs them into .venv-clients
 	@$(BIN)/python -m tests.clients.run
 
@@ -92,7 +95,7 @@ clean: ## Remove the data of the cluster and all caches
 	rm -rf data .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache
 
 distclean: clean ## Remove the virtual environments too
-	rm -rf .venv .venv-clients .venv-floors
+	rm -rf .venv .venv-applications .venv-clients .venv-floors
 
 # The stamps say what is installed, so that a second start installs nothing: .runtime what a node needs, .dev what the
 # tests need on top of it.

@@ -169,6 +169,12 @@ class StringLengthMismatchError(SqlError):
     sqlstate = "22026"
 
 
+class PartlyCommittedError(SqlError):
+    """A procedure was interrupted after it had committed a part of its work, so it is not run again."""
+
+    sqlstate = "2F000"
+
+
 class EscapeCharacterError(SqlError):
     """A pattern uses its escape character wrongly."""
 

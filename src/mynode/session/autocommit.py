@@ -29,10 +29,11 @@ Why they run exactly once:
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from itertools import chain, count
 from random import Random
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SessionForgottenError
 from mynode.base.frozen import Frozen
@@ -40,7 +41,13 @@ from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_INDEXED_AT_ONCE
 from mynode.base.remote_errors import RemoteError
-from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, SerializationFailureError, SqlError
+from mynode.base.sql_errors import (
+    DeadlockError,
+    LockNotAvailableError,
+    PartlyCommittedError,
+    SerializationFailureError,
+    SqlError,
+)
 from mynode.machine.outcomes import Committed, Refused, stored_outcome
 from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
@@ -55,6 +62,8 @@ from mynode.session.settings import HISTORY_RETENTION
 from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, is_forgotten, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
+from mynode.sql.functions.system import Segment
+from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level
 from mynode.transactions.gate import fences
@@ -64,6 +73,8 @@ _MOST_DEADLOCKS: Final = 10
 """A statement that is chosen to end a deadlock runs again, unless that keeps happening."""
 _ROWS_LOST: Final = "the statement was committed, but not all the rows that it returns have reached the client"
 _ROWS_LOST_HINT: Final = "Do not run it again. Query the table for its rows."
+_MOST_NOTICES: Final = 1_000
+"""Of the notices before a procedure's last COMMIT, the client gets at most this many: the latest."""
 
 
 class _Done(Frozen):
@@ -81,6 +92,9 @@ def _stored(answer: Collected | SqlError) -> tuple[WriteResult | Collected | Sql
     if (found := answer.at_once()) is not None:
         return found
     return answer, encode_result(RemoteError(_ROWS_LOST, sqlstate="08007", hint=_ROWS_LOST_HINT))
+
+
+_Outcome: TypeAlias = _Done | Committed | Refused | SessionForgottenError
 
 
 class Autocommit:
@@ -108,19 +122,60 @@ class Autocommit:
 
     def write(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a statement that writes or locks until its changes are committed, or until it fails."""
+        yield from self._reply(request, (yield from self._outcome(request, parsed)))
+
+    def call(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
+        """Run a CALL or DO, which can commit. Each of its segments (`sql.routines.segments`) is like one `write`.
+
+        The first segment that proposes anything stores `PartlyCommittedError` as the statement's outcome, so a retry
+        repeats nothing. The segments after it use a session id of their own.
+        """
+        data, notices = self._runner.data, list[Notice]()
+        segment, writer, own = Segment(), self, request
+        data.segment, identity = segment, (data.locks.session, data.locks.sequence)
+        try:
+            while isinstance(outcome := (yield from writer._outcome(own, parsed)), _Done) and segment.end is not None:
+                notices = [*notices, *outcome.result.completion.notices][-_MOST_NOTICES:]
+                segment.start = segment.end
+                data.end_segment()
+                if writer is self and outcome.has_committed:
+                    writer = Autocommit(self._runner.under_new_id(), self._random)
+                if writer is not self:
+                    own = replace(own, sequence=own.sequence + 1, floor=outcome.version, is_retry=False)
+                    data.locks.session, data.locks.sequence = writer._runner.session_id, own.sequence
+            if isinstance(outcome, _Done) and notices:
+                last = outcome.result
+                completion = replace(last.completion, notices=(*notices, *last.completion.notices))
+                outcome = replace(outcome, result=replace(last, completion=completion))
+            if writer is not self and isinstance(outcome, Refused | SessionForgottenError):
+                raise _partly_committed()
+        except MyNodeError as error:
+            failure = _partly_committed(error.message) if writer is not self and error.retryable else error
+            failure.notices = (*notices, *error.notices)
+            raise failure from None
+        finally:
+            data.segment, (data.locks.session, data.locks.sequence) = None, identity
+        yield from self._reply(request, outcome)
+
+    def _outcome(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[_Outcome]:
         runner = self._runner
         view = yield from open_view(OpenView(request.floor))
         # A client's very first statement knows no version yet, and this view contains no attempt at it.
         floor = request.floor or (0 if request.is_retry else view.version)
         write = Write(request, parsed, runner.submission_of(request, floor))
         try:
-            outcome = yield from conclusively(write.submission, self._settle(write, view))
+            return (yield from conclusively(write.submission, self._settle(write, view)))
         except SessionForgottenError as forgotten:
-            newest = yield from open_view(OpenView(request.floor))
-            yield runner.error(request, forgotten, retryable=True, version=newest.version)
-            return
+            return forgotten
         finally:
             runner.data.locks.release_all()
+
+    def _reply(self, request: StatementRequest, outcome: _Outcome) -> Steps[None]:
+        runner = self._runner
+        if isinstance(outcome, SessionForgottenError):
+            newest = yield from open_view(OpenView(request.floor))
+            yield runner.error(request, outcome, retryable=True, version=newest.version)
+            return
         if isinstance(outcome, _Done):
             if isinstance(outcome.result, WriteResult):
                 yield runner.done(request, outcome.result, outcome.version)
@@ -210,6 +265,8 @@ class Autocommit:
 
     def _run(self, write: Write, transaction: Transaction) -> Collected:
         write.runs += 1
+        if (segment := self._runner.data.segment) is not None:
+            segment.end = None
         if isinstance(tree := write.parsed.ast, ast.CreateIndex | ast.AlterTable):
             # One transaction is much faster, but it must lock the table if somebody has written to it meanwhile.
             is_concurrent = isinstance(tree, ast.CreateIndex) and tree.is_concurrent
@@ -223,6 +280,9 @@ class Autocommit:
         self._runner.before_commit(transaction)
         result, stored = _stored(answer)
         newest = yield from open_view(OpenView(transaction.version))
+        segment = self._runner.data.segment
+        if segment is not None and segment.end is not None and not isinstance(result, SqlError):
+            stored = encode_result(_partly_committed())
         outcome: object = None
         if coordinator.level is not Level.SERIALIZABLE or Guard(transaction.version, transaction.reads).holds(newest):
             try:
@@ -246,6 +306,13 @@ class Autocommit:
             return False
         transaction.see(fresh)
         return stored_outcome(fresh, self._runner.session_id, request.sequence) is None
+
+
+def _partly_committed(why: str = "its node or the leader failed") -> PartlyCommittedError:
+    return PartlyCommittedError(
+        f"the routine was interrupted after it had committed a part of its work: {why}",
+        hint="Check what is left to do before you run it again.",
+    )
 
 
 def _can_take_long(parsed: ParsedStatement, view: ReadView) -> bool:

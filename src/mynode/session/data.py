@@ -70,6 +70,7 @@ from mynode.sql.binding.privileges import check_may_be_replica, current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.allowance import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.execution.context import Memory, in_batches
+from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
@@ -172,6 +173,7 @@ class SessionData:
         "meaning",
         "needs_defaults",
         "number",
+        "segment",
         "state",
         "temporary",
         "trace",
@@ -195,6 +197,7 @@ class SessionData:
         """The application's settings that were ever set. After RESET they are empty, but they still exist."""
         self.cursors = Cursors()
         self.last_numbers: dict[int, int] = {}
+        self.segment: Segment | None = None
         self.temporary: str | None = None
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
@@ -338,6 +341,13 @@ class SessionData:
         if self.block is not None:
             self.block.time_out(why)
         self.cursors.close_all()
+
+    def end_segment(self) -> None:
+        """A procedure has ended its transaction, and goes on: forget what lasts only as long as a transaction."""
+        self.use(self.state.settings.without_local())
+        if self.advisory.is_used:
+            self.settle_advisory_locks()
+        self.set_variables()
 
     def settle_advisory_locks(self) -> None:
         """Call this after a statement, if `advisory.is_used`. A transaction does not go on without its locks."""

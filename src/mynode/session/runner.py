@@ -155,6 +155,12 @@ class Runner:
         transaction.writes.files = allowance().files if self._engine.numbers.source.is_available() else None
         return Coordinator(transaction, level, data.locks, self._engine.committed_catalog, data.advisory)
 
+    def under_new_id(self) -> Runner:
+        """A runner for the same session whose outcomes do not replace those of the client's statements."""
+        return Runner(
+            self._random.randbytes(16), engine=self._engine, now=self.now, random=self._random, data=self.data
+        )
+
     def submission_of(self, request: StatementRequest, floor: Version) -> Submission:
         """The statement's submission. If it has come back from the batcher, it has one already."""
         if self.submission.sequence != request.sequence or not self.submission.is_unsure:

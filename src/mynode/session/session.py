@@ -272,6 +272,8 @@ class Session:
         may_only_read = isinstance(parsed.ast, ast.Query | ast.Maintain) and not request.is_retry
         if may_only_read and data.state.settings.is_read_only:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
+        if isinstance(parsed.ast, ast.RoutineStatement):
+            return self._autocommit.call(request, parsed)
         return self._autocommit.write(request, parsed)
 
     def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:

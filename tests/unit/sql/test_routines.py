@@ -173,3 +173,30 @@ def test_plpgsql_is_always_installed(session):
     session.execute('CREATE EXTENSION IF NOT EXISTS "plpgsql" WITH SCHEMA pg_catalog')
     assert session.execute("SELECT extname, extnamespace FROM pg_extension") == [("plpgsql", 11)]
     assert sqlstate(session, "CREATE EXTENSION IF NOT EXISTS plpgsql_check") == "0A000"
+
+
+BATCHES = """CREATE PROCEDURE batches(INOUT total integer) LANGUAGE plpgsql AS $$ BEGIN
+    FOR i IN 1..4 LOOP
+        total := total + put(i);
+        IF i = 2 THEN ROLLBACK; ELSE COMMIT; END IF;
+    END LOOP;
+END $$"""
+
+
+def test_what_a_procedure_has_committed_survives_its_error(session):
+    session.execute(BATCHES)
+    block = "DO $$ DECLARE n integer := 0; BEGIN CALL batches(n); PERFORM put(n); RAISE '%', n; END $$"
+    assert session.answer(block).error.message == "10"
+    assert session.execute("SELECT id FROM t ORDER BY id") == [(1,), (3,), (4,)]
+
+
+def test_a_retry_does_not_repeat_what_a_procedure_has_committed(session):
+    session.execute(BATCHES)
+    assert session.execute("CALL batches(0)") == [(10,)]
+    assert session.answer("CALL batches(0)", is_retry=True).error.sqlstate == "2F000"
+
+
+def test_a_procedure_cannot_end_the_transaction_of_its_caller(session):
+    session.execute(BATCHES)
+    session.execute("BEGIN")
+    assert sqlstate(session, "CALL batches(0)") == "2D000"

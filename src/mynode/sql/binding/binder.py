@@ -300,7 +300,7 @@ class Binder:
         if (key := self._scope.row_key(node.table, node.position)) is not None:
             self._use((key,), node.position)
             return ColumnValue(key)
-        found = self._outer and self._outer._row_key(node)
+        found = None if self._outer is None else self._outer._row_key(node)
         return found and OuterValue(found.column)
 
     def _has_column(self, node: ast.ColumnReference) -> bool:

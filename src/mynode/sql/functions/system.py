@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from random import Random
 from typing import Any, Final, Protocol
@@ -29,10 +30,25 @@ _SESSION_BITS: Final = 11
 """With so many, the ids of transactions fit a BIGINT for 140 years."""
 
 
+@dataclass(slots=True)
+class Segment:
+    """The part of a CALL or DO between two of its COMMITs; see `sql.routines.segments`.
+
+    Attributes:
+        start: where it begins; None at the routine's start.
+        end: where the last run stopped; None at the routine's end.
+    """
+
+    start: Any = None
+    end: Any = None
+
+
 class SessionSettings(Protocol):
     """The settings of the session that runs the statement."""
 
     number: int
+    segment: Segment | None
+    """None unless the running statement may end its transaction."""
 
     @property
     def backend(self) -> SessionBackend:

@@ -34,7 +34,9 @@ from mynode.values.types import Row
 
 if TYPE_CHECKING:
     from mynode.sql.routines.frames import Frame
+    from mynode.sql.routines.invocation import Instance
     from mynode.sql.routines.plpgsql.cursors import Cursor
+    from mynode.sql.routines.segments import Rest
 
 _FRAMES_SHOWN = 20
 _CHARS_PER_NOTICE = 40
@@ -52,11 +54,12 @@ class Activation:
         altering: the tables whose definition a running statement changes.
         allowed: the routines whose privileges were checked, each with the role.
         memory: counts the rows that routines hold.
+        resumed: the procedure that the next CALL continues; see `segments`.
     """
 
     __slots__ = (
         *("_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing"),
-        *("context", "cursors", "frames", "memory", "trigger_depth"),
+        *("context", "cursors", "frames", "memory", "resumed", "trigger_depth"),
     )
 
     def __init__(self, context: ExecutionContext) -> None:
@@ -68,6 +71,7 @@ class Activation:
         self.allowed: set[tuple[int, str]] = set()
         self.memory = Memory()
         self.trigger_depth = 0
+        self.resumed: tuple[Instance, Rest] | None = None
         self._notices: list[Notice] = []
         self._notice_chars = self._left_out = 0
 

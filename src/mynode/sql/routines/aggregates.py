@@ -184,9 +184,14 @@ def defined(draft: Routine, written: syntax.AggregateOptions, catalog: Catalog) 
         )
     if written.initial is not None and state not in POLYMORPHIC:
         parse_text(written.initial, held)
-    final = written.final and _Step(written.final, [held, *(inputs if written.final_takes_arguments else ())])
+    extra = inputs if written.final_takes_arguments else []
+    final = None if written.final is None else _Step(written.final, [held, *extra])
     parts = Aggregation(
-        transition.reference, state, written.initial, final and final.reference, written.final_takes_arguments
+        transition.reference,
+        state,
+        written.initial,
+        None if final is None else final.reference,
+        written.final_takes_arguments,
     )
     return replace(draft, result=state if final is None else _result(final, draft), aggregation=parts)
 

@@ -82,8 +82,10 @@ def _aggregates(objects: CatalogObjects) -> Iterator[Row]:
 
     for routine in objects.catalog.routines.values():
         if (parts := routine.aggregation) is not None:
+            unused: Row = (function(None),) * 6
             yield (
-                *(function(routine.id), "n", function(parts.transition), function(parts.final), *[function(None)] * 6),
+                *(function(routine.id), "n", function(parts.transition), function(parts.final)),
+                *unused,
                 *(parts.final_takes_arguments, "r", "r", _type_oid(parts.state, objects), parts.initial),
             )
 

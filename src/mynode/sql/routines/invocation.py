@@ -15,6 +15,7 @@ from mynode.base.sql_errors import InvalidFunctionDefinitionError, UndefinedObje
 from mynode.relation.keys import routine_record_key
 from mynode.relation.roles import DEFINER, EXECUTE, FIRST_IDENTITY, identity, role_with, use_identity
 from mynode.relation.routines import Routine
+from mynode.relation.schema import NO_ID
 from mynode.sql.binding.privileges import current_role, denied, has_privilege
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.routines import settings
@@ -24,6 +25,7 @@ from mynode.sql.routines.frames import Frame, Result, Sql
 from mynode.sql.routines.plpgsql.interpreter import Interpreter
 from mynode.sql.routines.plpgsql.nodes import Program
 from mynode.sql.routines.plpgsql.parser import parse_body
+from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.routines.texts import signature_text
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
@@ -62,10 +64,14 @@ class Instance:
         """The values of a routine that returns a set."""
         return self.invoke(context, arguments)
 
+    def resume(self, context: ExecutionContext, rest: Rest) -> Value:
+        """Continue a procedure after its COMMIT or ROLLBACK."""
+        return self.invoke(context, rest)[0]
+
     def invoke(
         self,
         context: ExecutionContext,
-        arguments: Row,
+        arguments: Row | Rest,
         types: Sequence[DataType] = (),
         tables: Mapping[str, tuple[Value, SqlType]] | None = None,
     ) -> list[Value]:
@@ -91,6 +97,13 @@ class Instance:
                 if routine.settings:
                     stack.enter_context(settings.applied(routine.settings, context))
                 return self._run(frame, arguments, types, tables)
+        except Suspension as suspension:
+            if routine.is_definer or routine.settings or routine.language == "sql":
+                raise cannot_end("a routine in SQL, or with SECURITY DEFINER or SET") from None
+            if routine.kind != "procedure" and routine.id != NO_ID:
+                raise cannot_end("a function") from None
+            suspension.instance = self
+            raise
         except MyNodeError as error:
             error.context, error.position = error.context or activation.stack(), None
             raise
@@ -120,13 +133,15 @@ class Instance:
     def _run(
         self,
         frame: Frame,
-        arguments: Row,
+        arguments: Row | Rest,
         types: Sequence[DataType],
         tables: Mapping[str, tuple[Value, SqlType]] | None,
     ) -> list[Value]:
         body = self._body = self._body or body_of(self.routine)
         if isinstance(body, Program):
-            return Interpreter(frame, body, self.routine, types or self.parameters, self.result).run(arguments, tables)
+            interpreter = Interpreter(frame, body, self.routine, types or self.parameters, self.result)
+            return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)
+        assert not isinstance(arguments, Rest)
         inputs = self._inputs()
         frame.types = [each.type for each in inputs]
         frame.values = [

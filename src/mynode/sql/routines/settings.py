@@ -90,6 +90,6 @@ def run_control(
     if isinstance(statement, ast.TransactionControl):
         raise FeatureNotSupportedError(
             f"{command} is not supported inside a function, procedure or DO block",
-            hint="End the transaction in the caller. To undo a part of the work, use a block with EXCEPTION.",
+            hint="PL/pgSQL procedures can COMMIT and ROLLBACK. To undo a part of the work, use a block with EXCEPTION.",
         )
     raise FeatureNotSupportedError(f"{command} is not supported inside a function, procedure or DO block")

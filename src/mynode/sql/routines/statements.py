@@ -27,6 +27,7 @@ from mynode.sql.routines.definitions import change_routine, check_language
 from mynode.sql.routines.invocation import Instance
 from mynode.sql.routines.resolution import call_of, chosen
 from mynode.sql.routines.schema_elements import plan_schema
+from mynode.sql.routines.segments import as_segment
 from mynode.sql.routines.trigger_definitions import change_trigger
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import tokenize
@@ -72,7 +73,7 @@ def _do(statement: syntax.Do) -> plan.Compiled:
     )
 
     def run(context: ExecutionContext) -> Completion:
-        block.call(context)
+        as_segment(block.call, context)
         return Completion("DO", -1)
 
     return plan.Compiled(without_rows(run))
@@ -97,7 +98,7 @@ def _call(node: ast.FunctionCall, tables: TableNames, parameters: ParameterTypes
         columns = [replace(column, name=given.get(each, "")) for column, each in zip(columns, outputs, strict=True)]
 
     def run(context: ExecutionContext) -> Execution:
-        (value,) = compute(context)
+        value = as_segment(lambda context: compute(context)[0], context)
         if columns:
             yield [value.values if isinstance(value, Record) else (None,) * len(columns)]
         return Completion("CALL", -1)

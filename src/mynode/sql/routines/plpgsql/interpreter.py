@@ -7,9 +7,10 @@ cancellation.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from copy import copy
-from itertools import count, repeat
+from dataclasses import replace
+from itertools import count
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError, OperationRefusedError
@@ -36,6 +37,7 @@ from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
 from mynode.sql.routines.plpgsql.cursors import Cursor
 from mynode.sql.routines.plpgsql.variables import AS_INTEGER, AS_TEXT, Variables
+from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.arrays import dimensions
@@ -83,7 +85,20 @@ class Interpreter:
             frame.tables = {name: slot for slot, name in enumerate(tables, len(frame.values))}
             frame.values += [rows for rows, _ in tables.values()]
             frame.types += [type_ for _, type_ in tables.values()]
-        self._statements((self._program.block,))
+        return self._to_end((self._program.block,))
+
+    def resume(self, rest: Rest) -> list[Value]:
+        """Like `run`, for the rest of a procedure after its COMMIT or ROLLBACK."""
+        self._variables.restore(rest)
+        return self._to_end(rest.statements)
+
+    def _to_end(self, statements: nodes.Statements) -> list[Value]:
+        frame, routine = self._frame, self._routine
+        try:
+            self._statements(statements)
+        except Suspension as suspension:
+            suspension.rest, suspension.statements = self._variables.saved(suspension.statements), ()
+            raise
         frame.line, frame.doing = 0, ""
         if routine.returns_set or self._results:
             return self._results
@@ -96,14 +111,22 @@ class Interpreter:
 
     def _statements(self, statements: nodes.Statements) -> _Jump:
         frame = self._frame
-        for statement in statements:
-            pause_if_due()
-            run, frame.doing = _STATEMENTS[type(statement)]
-            frame.line = statement.line
-            jump = run(self, statement)
-            if jump is not None:
-                return jump
+        remaining = iter(statements)
+        try:
+            for statement in remaining:
+                pause_if_due()
+                run, frame.doing = _STATEMENTS[type(statement)]
+                frame.line = statement.line
+                jump = run(self, statement)
+                if jump is not None:
+                    return jump
+        except Suspension as suspension:
+            suspension.statements += tuple(remaining)
+            raise
         return None
+
+    def _end(self, node: nodes.End) -> None:
+        raise Suspension(rolls_back=node.rolls_back)
 
     # --- values -------------------------------------------------------------------------------------------------------
 
@@ -137,7 +160,11 @@ class Interpreter:
         for slot in node.declared:
             frame.line, frame.doing = self._program.variables[slot].line, "the declaration of a variable"
             self._variables.declare(slot)
-        jump = self._guarded(node) if node.handlers else self._statements(node.body)
+        try:
+            jump = self._guarded(node) if node.handlers else self._statements(node.body)
+        except Suspension as suspension:
+            suspension.statements = (replace(node, declared=(), body=suspension.statements, handlers=()),)
+            raise
         return None if isinstance(jump, nodes.Exit) and jump.label is not None and jump.label == node.label else jump
 
     def _guarded(self, node: nodes.Block) -> _Jump:
@@ -146,7 +173,7 @@ class Interpreter:
         writes, deferral = context.transaction.writes, context.deferral
         savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
         try:
-            return self._statements(node.body)
+            return self._without_end(node.body)
         except (SqlError, OperationRefusedError) as error:
             handler = _handler_for(error, node.handlers)
             if handler is None:
@@ -165,6 +192,12 @@ class Interpreter:
             return self._statements(handler.body)
         finally:
             self._handled = outer
+
+    def _without_end(self, statements: nodes.Statements) -> _Jump:
+        try:
+            return self._statements(statements)
+        except Suspension:
+            raise cannot_end("a block with EXCEPTION") from None
 
     def _raise(self, node: nodes.Raise) -> None:
         if not (node.condition or node.message or node.options):
@@ -246,14 +279,29 @@ class Interpreter:
         return node if node.condition is None or self._is_true(node.condition) else None
 
     def _repeat(
-        self, node: nodes.Loop | nodes.ForNumbers | nodes.ForRows | nodes.ForEach, rounds: Iterable[object]
+        self,
+        node: nodes.Loop | nodes.ForNumbers | nodes.ForRows | nodes.ForEach,
+        items: Sequence[Any] | None,
+        assign: Callable[[Variables, Any], object],
+        resumed: nodes.RestOfLoop | None = None,
     ) -> _Jump:
-        """Run the body once for each item of `rounds`, which assigns the loop's variables."""
+        """Run the body once for each item, after `assign` has given it to the loop's variables."""
         frame, doing = self._frame, self._frame.doing
-        jump, has_run = None, False
-        for _ in rounds:
+        done, body = (0, None) if resumed is None else (resumed.done, resumed.round)
+        condition, jump = node.condition if isinstance(node, nodes.Loop) else None, None
+        while body is not None or (
+            condition is None or self._is_true(condition) if items is None else done < len(items)
+        ):
             pause_if_due()
-            jump, has_run = self._statements(node.body), True
+            if body is None:
+                assign(self._variables, None if items is None else items[done])
+                done, body = done + 1, node.body
+            try:
+                jump, body = self._statements(body), None
+            except Suspension as suspension:
+                rest = nodes.RestOfLoop(node, suspension.statements, items, assign, done, line=node.line)
+                suspension.statements = (rest,)
+                raise
             frame.line, frame.doing = node.line, doing
             if jump is None:
                 continue
@@ -262,13 +310,15 @@ class Interpreter:
             continues, jump = jump.continues, None
             if not continues:
                 break
-        if not isinstance(node, nodes.Loop):
-            self._set_found(has_run)
+        if items is not None:
+            self._set_found(done > 0)
         return jump
 
+    def _rest_of_loop(self, node: nodes.RestOfLoop) -> _Jump:
+        return self._repeat(node.loop, node.items, node.assign, node)
+
     def _loop(self, node: nodes.Loop) -> _Jump:
-        condition = node.condition
-        return self._repeat(node, repeat(None) if condition is None else iter(lambda: self._is_true(condition), False))
+        return self._repeat(node, None, lambda *_: None)
 
     def _for_numbers(self, node: nodes.ForNumbers) -> _Jump:
         first = self._integer(node.first, "lower bound of FOR loop")
@@ -278,10 +328,10 @@ class Interpreter:
             raise InvalidParameterValueError("BY value of FOR loop must be greater than zero")
         numbers = range(first, last - 1, -step) if node.is_reverse else range(first, last + 1, step)
         self._variables.define(node.slot, AS_INTEGER)
-        return self._repeat(node, map(self._frame.values.__setitem__, repeat(node.slot), numbers))
+        return self._repeat(node, numbers, lambda variables, number: variables.set(node.slot, number))
 
     def _for_rows(self, node: nodes.ForRows) -> _Jump:
-        assign, memory = self._variables.assign_row, self._frame.activation.memory
+        memory = self._frame.activation.memory
         if isinstance(node.query, nodes.Open):
             name = self._open(node.query)
             cursor = self._cursor(node.query.cursor)
@@ -290,14 +340,14 @@ class Interpreter:
             name, cursor = None, Cursor(result, memory.keep(result.rows))
         names, types = cursor.result.names, cursor.result.types
 
-        def rounds() -> Iterator[None]:
-            while cursor.move("forward", 1):
-                yield assign(node.targets, cursor.row, names, types)
+        def assign(variables: Variables, row: Row | None) -> None:
+            cursor.move("forward", 1)
+            variables.assign_row(node.targets, row, names, types)
 
         try:
             if not cursor.result.rows:
-                assign(node.targets, None, names, types)
-            return self._repeat(node, rounds())
+                assign(self._variables, None)
+            return self._repeat(node, cursor.result.rows, assign)
         finally:
             if name is None or self._frame.activation.cursors.pop(name, None) is not None:
                 memory.release(cursor.size_bytes)
@@ -316,17 +366,17 @@ class Interpreter:
             parts = [inner for part in with_pauses(parts) for inner in part]
         part_type = type_ if node.slice else type_.element.base
 
-        def assign(part: Value) -> None:
+        def assign(variables: Variables, part: Value) -> None:
             if len(node.targets) == 1:
-                self._variables.assign(node.targets[0], part, part_type)
+                variables.assign(node.targets[0], part, part_type)
             elif isinstance(part, Record):
-                self._variables.assign_row(node.targets, part.values, part.names, field_types(part, part_type))
+                variables.assign_row(node.targets, part.values, part.names, field_types(part, part_type))
             elif part is None:
-                self._variables.assign_row(node.targets, None, (), ())
+                variables.assign_row(node.targets, None, (), ())
             else:
                 raise DatatypeMismatchError("cannot assign non-composite value to a row variable")
 
-        return self._repeat(node, map(assign, parts))
+        return self._repeat(node, parts, assign)
 
     # --- results ------------------------------------------------------------------------------------------------------
 
@@ -387,6 +437,12 @@ class Interpreter:
     # --- SQL ----------------------------------------------------------------------------------------------------------
 
     def _execute(self, query: nodes.Query, *, most: int | None = None, keeps: bool = True) -> Result:
+        try:
+            return self._executed(query, most, keeps)
+        except Suspension:
+            raise cannot_end("EXECUTE or a nested DO") from None
+
+    def _executed(self, query: nodes.Query, most: int | None, keeps: bool) -> Result:
         frame = self._frame
         if isinstance(query, Sql):
             return frame.execute(query, most=most, keeps=keeps)
@@ -436,13 +492,21 @@ class Interpreter:
 
     def _call(self, node: nodes.Call) -> None:
         """The columns of a CALL inside a routine are named by the ordinals of their arguments."""
-        result = self._frame.execute(node.query)
+        try:
+            result = self._frame.execute(node.query)
+        except Suspension as suspension:
+            suspension.statements = (nodes.RestOfCall(node, (suspension.instance, suspension.rest), line=node.line),)
+            raise
         for row in result.rows:
             for ordinal, value, type_ in zip(result.names, row, result.types, strict=True):
                 target = node.targets[int(ordinal)] if ordinal else None
                 if target is None:
                     raise SqlSyntaxError("each output parameter of the procedure needs a variable as its argument")
                 self._variables.assign(target, value, type_)
+
+    def _rest_of_call(self, node: nodes.RestOfCall) -> None:
+        self._frame.activation.resumed = node.resumed
+        self._call(node.call)
 
     # --- cursors ------------------------------------------------------------------------------------------------------
 
@@ -526,6 +590,9 @@ _STATEMENTS: Final[dict[type, tuple[Callable[[Interpreter, Any], _Jump], str]]] 
     nodes.Diagnostics: (Interpreter._diagnostics, "GET DIAGNOSTICS"),
     nodes.Open: (Interpreter._open_statement, "OPEN"),
     nodes.Fetch: (Interpreter._fetch, "FETCH"),
+    nodes.End: (Interpreter._end, "COMMIT or ROLLBACK"),
+    nodes.RestOfLoop: (Interpreter._rest_of_loop, "LOOP"),
+    nodes.RestOfCall: (Interpreter._rest_of_call, "CALL"),
     nodes.Close: (Interpreter._close, "CLOSE"),
 }
 """The method for each kind of statement, and its name in the context of an error."""

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Final, TypeAlias
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.sql.routines.data_types import WrittenType
 from mynode.sql.routines.frames import Sql
+
+if TYPE_CHECKING:
+    from mynode.sql.routines.invocation import Instance
+    from mynode.sql.routines.plpgsql.variables import Variables
+    from mynode.sql.routines.segments import Rest
+
 
 TRIGGER_VARIABLES: Final = (
     *("new", "old", "tg_name", "tg_when", "tg_level", "tg_op", "tg_relid", "tg_relname"),
@@ -220,6 +227,34 @@ class Close(Statement):
     """`CLOSE cursor`."""
 
     cursor: int
+
+
+class End(Statement):
+    """`COMMIT` or `ROLLBACK`."""
+
+    rolls_back: bool
+
+
+class RestOfLoop(Statement):
+    """A loop that was suspended (see `segments`): the rest of its round, then its rounds from number `done` on.
+
+    Attributes:
+        items: what the loop runs over; None for LOOP and WHILE.
+        assign: assigns an item to the loop's variables.
+    """
+
+    loop: Loop | ForNumbers | ForRows | ForEach
+    round: Statements
+    items: Sequence[Any] | None
+    assign: Callable[[Variables, Any], object]
+    done: int
+
+
+class RestOfCall(Statement):
+    """A CALL whose procedure was suspended."""
+
+    call: Call
+    resumed: tuple[Instance, Rest]
 
 
 class Program(Frozen):

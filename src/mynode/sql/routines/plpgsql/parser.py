@@ -405,6 +405,13 @@ class _Parser:
         self._advance()
         return parse(self, line)
 
+    def end_of_transaction(self, line: int, *, rolls_back: bool) -> nodes.Statement:
+        """`[AND [NO] CHAIN]` after COMMIT or ROLLBACK. The next transaction has the session's defaults in any case."""
+        if self._accept("and"):
+            self._accept("no")
+            self._expect("chain")
+        return nodes.End(rolls_back, line=line)
+
     def _is_statement_word(self, word: str) -> bool:
         return word in _STATEMENTS and word not in self._scope
 
@@ -675,4 +682,6 @@ _STATEMENTS: Final[dict[str, Callable[[_Parser, int], nodes.Statement]]] = {
     "fetch": _Parser._fetch,
     "move": _Parser._fetch,
     "close": _Parser._close,
+    "commit": lambda parser, line: parser.end_of_transaction(line, rolls_back=False),
+    "rollback": lambda parser, line: parser.end_of_transaction(line, rolls_back=True),
 }

@@ -11,6 +11,7 @@ from mynode.sql.functions.json_changes import assigning
 from mynode.sql.routines.data_types import DataType, field_types, record_type, written_type
 from mynode.sql.routines.frames import Frame, Sql, check_field
 from mynode.sql.routines.plpgsql import nodes
+from mynode.sql.routines.segments import Rest
 from mynode.values.arrays import even, first_number
 from mynode.values.records import Record
 from mynode.values.types import INTEGER, INTEGERS, JSONB, RECORD, TEXT, Row, SqlType, Value
@@ -37,6 +38,18 @@ class Variables:
         """Give a variable its type, and a value that has this type."""
         self._declared[slot], self._frame.values[slot] = type_, value
         self._frame.set_type(slot, type_.type)
+
+    def saved(self, statements: nodes.Statements) -> Rest:
+        """The variables for these statements, which are the rest of a suspended routine."""
+        return Rest(statements, tuple(self._frame.values), tuple(self._frame.types), tuple(self._declared))
+
+    def restore(self, rest: Rest) -> None:
+        """The inverse of `saved`."""
+        self._frame.values, self._frame.types, self._declared = list(rest.values), list(rest.types), list(rest.declared)
+
+    def set(self, slot: int, value: Value) -> None:
+        """Give a variable a value that has its type."""
+        self._frame.values[slot] = value
 
     def declare(self, slot: int) -> None:
         """Run the declaration of a variable."""

@@ -1,0 +1,85 @@
+"""COMMIT and ROLLBACK in procedures and DO blocks.
+
+A statement must be able to run again from its start, so it cannot commit in its middle. Instead, COMMIT *ends* the
+statement, with a description of the rest of the routine. The session commits, and runs the statement again from that
+description (`session.autocommit`). Each such segment is an ordinary statement with a transaction of its own.
+
+    FOR i IN 1..3 LOOP a; COMMIT; b; END LOOP; c        the rest after the first COMMIT:  b; FOR i IN 2..3 LOOP …; c
+
+COMMIT raises `Suspension`. Each statement that the exception leaves adds what it still had to do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from mynode.base.frozen import Frozen
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.routines.activation import running_in
+from mynode.sql.routines.data_types import DataType
+from mynode.sql.routines.errors import RoutineError
+from mynode.values.types import Row, SqlType, Value
+
+if TYPE_CHECKING:
+    from mynode.sql.routines.invocation import Instance
+    from mynode.sql.routines.plpgsql import nodes
+
+
+class Rest(Frozen):
+    """The statements that a routine still has to run, and its variables. It can be resumed more than once."""
+
+    statements: nodes.Statements
+    values: Row
+    types: tuple[SqlType, ...]
+    declared: tuple[DataType, ...]
+
+
+class Suspension(Exception):
+    """Leaves the running routines at a COMMIT or ROLLBACK.
+
+    Attributes:
+        statements: the rest of the routine that the exception is leaving, so far.
+        rest, instance: the last routine that it has left.
+    """
+
+    rest: Rest
+    instance: Instance
+
+    def __init__(self, *, rolls_back: bool) -> None:
+        super().__init__()
+        self.rolls_back = rolls_back
+        self.statements: nodes.Statements = ()
+
+
+def cannot_end(why: str) -> RoutineError:
+    """The error for a COMMIT or ROLLBACK that is not allowed."""
+    return RoutineError("2D000", "invalid transaction termination", detail=f"A transaction cannot end inside {why}.")
+
+
+def as_segment(start: Callable[[ExecutionContext], Value], context: ExecutionContext) -> Value:
+    """Run a CALL or DO, from its start or from where it was suspended. Only the outermost one ends a segment."""
+    activation = running_in(context).activation
+
+    def run(resumed: tuple[Instance, Rest] | None) -> Value:
+        return start(context) if resumed is None else resumed[0].resume(context, resumed[1])
+
+    if activation.frames:
+        resumed, activation.resumed = activation.resumed, None
+        return run(resumed)
+    segment = None if context.settings is None else context.settings.segment
+    writes, deferral = context.transaction.writes, context.deferral
+    savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
+    try:
+        return run(None if segment is None else segment.start)
+    except Suspension as suspension:
+        if segment is None:
+            raise cannot_end("a transaction block") from None
+        if suspension.rolls_back:
+            writes.rollback_to(savepoint)
+            if deferral is not None and deferred is not None:
+                deferral.restore(deferred)
+        segment.end = suspension.instance, suspension.rest
+        return None
+    finally:
+        writes.release(savepoint)
