@@ -127,7 +127,11 @@ def celery(url):
     from celery.contrib.testing.worker import start_worker
 
     app = Celery(broker=f"sqla+{for_sqlalchemy(url)}", backend=f"db+{for_sqlalchemy(url)}")
-    square = app.task(name="square")(lambda number: number**2)
+
+    @app.task(name="square")
+    def square(number):
+        return number**2
+
     results = [square.delay(number) for number in range(5)]
     with start_worker(app, perform_ping_check=False, shutdown_timeout=60):
         assert [result.get(60) for result in results] == [0, 1, 4, 9, 16]
