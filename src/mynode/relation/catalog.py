@@ -149,6 +149,18 @@ class Catalog:
             self.derived[Partitioning] = any(table.partitioning for table in self.tables.values())
         return bool(self.derived[Partitioning])
 
+    @property
+    def holds_queries(self) -> bool:
+        """Whether any table has `Table.held_queries`."""
+        if View not in self.derived:
+            self.derived[View] = any(table.query or table.policies for table in self.tables.values())
+        return bool(self.derived[View])
+
+    def all_views(self) -> list[View]:
+        """The views, and the queries of the materialized views, sorted by key."""
+        materialized = filter(None, (table.as_view for table in self.tables.values()))
+        return sorted((*self.views.values(), *materialized), key=lambda view: view.key)
+
     @classmethod
     def load(cls, source: ReadView | Transaction, database: DatabaseId = FIRST_DATABASE) -> Catalog:
         """The catalog as `source` sees it, including a transaction's own changes. This read enters no read set.

@@ -34,6 +34,8 @@ Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary 
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
 Indexes can have operators and may_defer.
 Tables can have partitioning (strategy, keys, revision) and partition (parent, kinds, values).
+Tables can have materialized (the fields of a view), unpopulated, row_security, forces_row_security and policies (id,
+name, command, permissive, roles, the fields of two views or nil, comment). Views can have defaults (one per column).
 These fields are written only once all nodes know them (`base.versions`).
 """
 
@@ -66,6 +68,7 @@ from mynode.relation.schema import (
     OnCommit,
     Partition,
     Partitioning,
+    Policy,
     PrimaryKey,
     ReferentialAction,
     Schema,
@@ -133,6 +136,11 @@ def encode_table(table: Table) -> bytes:
                 "triggers": encode_triggers(table.triggers),
                 "partitioning": table.partitioning and astuple(table.partitioning),
                 "partition": table.partition and astuple(table.partition),
+                "materialized": table.query and _view_fields(table.query),
+                "unpopulated": not table.is_populated,
+                "row_security": table.has_row_security,
+                "forces_row_security": table.forces_row_security,
+                "policies": [_encode_policy(policy) for policy in table.policies],
                 **_access(table),
             },
             required=("id", "columns", "slots"),
@@ -143,6 +151,11 @@ def encode_table(table: Table) -> bytes:
 
 def encode_view(view: View) -> bytes:
     """The record of a view. Equal views have equal records."""
+    encoded: bytes = msgpack.packb(_view_fields(view))
+    return encoded
+
+
+def _view_fields(view: View) -> _Fields:
     fields: _Fields = {
         "format": _FORMAT,
         "name": view.name,
@@ -156,8 +169,33 @@ def encode_view(view: View) -> bytes:
         fields["schema"] = view.schema
     if view.triggers:
         fields["triggers"] = encode_triggers(view.triggers)
-    encoded: bytes = msgpack.packb(_commented(fields, view) | _access(view))
-    return encoded
+    if any(column.default for column in view.columns):
+        fields["defaults"] = [column.default for column in view.columns]
+    return _commented(fields, view) | _access(view)
+
+
+def _decode_view(fields: _Fields) -> View:
+    defaults = fields.get("defaults") or [None] * len(fields["columns"])
+    columns = tuple(
+        ViewColumn(name, _decode_type(type_), default=default)
+        for (name, type_), default in zip(fields["columns"], defaults, strict=True)
+    )
+    uses = tuple(ViewUse(*use) for use in fields["uses"])
+    return View(
+        *(fields["name"], columns, fields["query"], uses, fields.get("comment"), fields.get("schema", PUBLIC)),
+        **_decode_access(fields),
+        options=fields.get("options", ()),
+        triggers=decode_triggers(fields.get("triggers")),
+    )
+
+
+def _encode_policy(policy: Policy) -> list[object]:
+    return [_view_fields(each) if isinstance(each, View) else each for each in astuple(policy)]
+
+
+def _decode_policy(values: tuple[Any, ...]) -> Policy:
+    decoded: list[Any] = [_decode_view(each) if isinstance(each, dict) else each for each in values]
+    return Policy(*decoded)
 
 
 def encode_sequence(sequence: Sequence) -> bytes:
@@ -180,16 +218,7 @@ def _decode(record: bytes) -> Table | View | Sequence:
     invariant(format_number == _FORMAT, f"catalog records of format {format_number} are not known")
     if "sequence" in fields:
         return _decode_sequence(fields["sequence"])
-    if "query" in fields:
-        columns = tuple(ViewColumn(name, _decode_type(type_)) for name, type_ in fields["columns"])
-        uses = tuple(ViewUse(*use) for use in fields["uses"])
-        return View(
-            *(fields["name"], columns, fields["query"], uses, fields.get("comment"), fields.get("schema", PUBLIC)),
-            **_decode_access(fields),
-            options=fields.get("options", ()),
-            triggers=decode_triggers(fields.get("triggers")),
-        )
-    return _decode_table(fields)
+    return _decode_view(fields) if "query" in fields else _decode_table(fields)
 
 
 _decode_usual: Final = lru_cache(_KEPT_RELATIONS)(_decode)
@@ -217,6 +246,11 @@ def _decode_table(fields: _Fields) -> Table:
         ignores_references=fields.get("ignores_references", False),
         partitioning=Partitioning(*fields["partitioning"]) if "partitioning" in fields else None,
         partition=Partition(*fields["partition"]) if "partition" in fields else None,
+        query=_decode_view(fields["materialized"]) if "materialized" in fields else None,
+        is_populated="unpopulated" not in fields,
+        has_row_security="row_security" in fields,
+        forces_row_security="forces_row_security" in fields,
+        policies=tuple(map(_decode_policy, fields.get("policies", ()))),
         triggers=decode_triggers(fields.get("triggers")),
     )
 

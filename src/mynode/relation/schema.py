@@ -6,7 +6,7 @@ their ordinal, those of other tables by name. A view also stores what the names 
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import replace
 from enum import Enum
 from typing import ClassVar, Final
@@ -298,6 +298,31 @@ class Partition(Frozen):
     values: bytes
 
 
+class Policy(Frozen):
+    """A policy of row-level security. Each condition is stored like the view `SELECT FROM table WHERE condition`.
+
+    Attributes:
+        command: `ALL`, `SELECT`, `INSERT`, `UPDATE` or `DELETE`.
+        roles: the ids of the roles to whose members it applies, or `EVERYBODY`.
+        using: the condition for existing rows.
+        check: the condition for new rows, if it differs.
+    """
+
+    id: int
+    name: str
+    command: str
+    is_permissive: bool
+    roles: tuple[int, ...]
+    using: View | None = None
+    check: View | None = None
+    comment: str | None = None
+
+    @property
+    def conditions(self) -> list[View]:
+        """Those of `using` and `check` that it has."""
+        return [each for each in (self.using, self.check) if each is not None]
+
+
 class Table(Frozen):
     """A table. If it has no primary key, its rows have a row id instead, which statements cannot see.
 
@@ -311,6 +336,10 @@ class Table(Frozen):
         ignores_references: changes of its rows neither check foreign keys nor cause actions (DISABLE TRIGGER ALL).
         triggers: in the order of their names.
         on_commit: only for temporary tables, see `temporary`. None: they keep their rows.
+        query: only for a materialized view, which is a table that nothing but REFRESH writes.
+        is_populated: false for a materialized view WITH NO DATA.
+        has_row_security, forces_row_security: whether `policies` apply, and whether they also apply to the owner.
+        policies: in the order of their names.
 
     Invariants: columns have different names, and different slots below `slots`.
     """
@@ -334,6 +363,38 @@ class Table(Frozen):
     triggers: tuple[Trigger, ...] = ()
     partitioning: Partitioning | None = None
     partition: Partition | None = None
+    query: View | None = None
+    is_populated: bool = True
+    has_row_security: bool = False
+    forces_row_security: bool = False
+    policies: tuple[Policy, ...] = ()
+
+    @property
+    def kind(self) -> str:
+        """What messages call it."""
+        return "table" if self.query is None else "materialized view"
+
+    @property
+    def as_view(self) -> View | None:
+        """The query of a materialized view, with the table's current names and owner."""
+        if self.query is None:
+            return None
+        columns = tuple(ViewColumn(column.name, column.type) for column in self.columns)
+        return replace(self.query, name=self.name, columns=columns, schema=self.schema, owner=self.owner)
+
+    def held_queries(self) -> Iterator[tuple[Policy | None, View]]:
+        """The query of a materialized view, and the conditions of policies, each with its policy."""
+        if self.query is not None:
+            yield None, self.query
+        yield from ((policy, condition) for policy in self.policies for condition in policy.conditions)
+
+    def with_queries(self, change: Callable[[View], View]) -> Table:
+        """The table with `change` applied to its `held_queries`."""
+        policies = tuple(
+            replace(each, using=each.using and change(each.using), check=each.check and change(each.check))
+            for each in self.policies
+        )
+        return replace(self, query=self.query and change(self.query), policies=policies)
 
     @property
     def key(self) -> RelationKey:
@@ -361,11 +422,16 @@ class Table(Frozen):
 
 
 class ViewColumn(Frozen):
-    """A column of a view, or an attribute of a composite type. Only an attribute can have a copy of a `domain`."""
+    """A column of a view, or an attribute of a composite type. Only an attribute can have a copy of a `domain`.
+
+    Attributes:
+        default: SQL text of the value for an INSERT into the view that gives none.
+    """
 
     name: str
     type: SqlType
     domain: UserType | None = None
+    default: str | None = None
 
 
 class ViewUse(Frozen):
@@ -412,6 +478,25 @@ class View(Frozen):
     def is_invoker(self) -> bool:
         """Whether its reader needs the privileges on its tables, instead of its owner."""
         return "security_invoker=true" in self.options
+
+    @property
+    def check_option(self) -> str:
+        """`LOCAL`, `CASCADED` or `NONE`."""
+        return next((each.upper() for each in ("local", "cascaded") if f"check_option={each}" in self.options), "NONE")
+
+    @property
+    def as_table(self) -> Table:
+        """A table without an id that has the view's columns, privileges and triggers."""
+        columns = tuple(
+            Column(each.name, each.type, False, slot, each.default, domain=each.domain)
+            for slot, each in enumerate(self.columns)
+        )
+        table = new_table(self.name, columns, None, self.schema)
+        return replace(table, owner=self.owner, grants=self.grants, triggers=self.triggers)
+
+    def has_instead_of(self, event: str) -> bool:
+        """Whether a trigger carries out `INSERT`, `UPDATE` or `DELETE`."""
+        return any(trigger.timing == "INSTEAD OF" and event in trigger.events for trigger in self.triggers)
 
     @property
     def key(self) -> RelationKey:

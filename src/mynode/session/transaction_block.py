@@ -20,6 +20,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.session.api import TransactionStatus
 from mynode.session.settings import LEVELS, Settings
+from mynode.sql.binding.late import materialized
 from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator
@@ -239,5 +240,7 @@ def command_of(parsed: ParsedStatement) -> str:
     tree = parsed.ast
     if isinstance(tree, ast.WithChanges):
         tree = next(table.change for table in tree.tables if isinstance(table, ast.CommonChange))
+    if isinstance(tree, ast.MaterializedStatement):
+        return materialized.command_of(tree.text)
     name = type(tree).__name__
     return "".join(f" {letter}" if letter.isupper() else letter for letter in name).strip().upper()

@@ -51,7 +51,7 @@ _SETTINGS: Final = (
 
 _RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
-    WHERE relkind IN ('r', 'p', 'v', 'S') AND relpersistence <> 't'
+    WHERE relkind IN ('r', 'p', 'v', 'm', 'S') AND relpersistence <> 't'
         AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY c.oid"""
 _COLUMNS: Final = """SELECT attrelid::text, quote_ident(attname), format_type(atttypid, atttypmod),
     CASE WHEN attnotnull THEN ' NOT NULL' ELSE '' END, attidentity, attgenerated,
@@ -122,6 +122,7 @@ _NEEDED: Final = """SELECT coalesce(adrelid, ev_class, nullif(conrelid, 0), cont
 """Pairs of oids: the CREATE of the first object names the second."""
 _VIEW: Final = """SELECT concat('WITH (' || array_to_string(reloptions, ', ') || ') ', 'AS', pg_get_viewdef(oid))
     FROM pg_class WHERE oid = ?::oid"""
+_POPULATED: Final = "SELECT oid::text FROM pg_class WHERE relkind = 'm' AND relispopulated"
 _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
         format('START %s INCREMENT %s MINVALUE %s MAXVALUE %s%s', seqstart, seqincrement, seqmin, seqmax,
             CASE WHEN seqcycle THEN ' CYCLE' END),
@@ -275,7 +276,9 @@ async def _read_schema(session: Session) -> _Schema:
         before = [row[0] for query in (_SCHEMAS, *additions, _ENUMS) for row in await texts(query)]
         defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}
-        after = [create for oid, create in indexes if oid in names]
+        materialized = {oid for oid, _, kind in relations if kind == "m"}
+        populated = {oid for (oid,) in await texts(_POPULATED)}
+        after = [create for oid, create in indexes if oid in names.keys() - materialized]
         after += [attach for oid, attach in await texts(_INDEX_PARTITIONS) if oid in names]
         partitions = [attach for oid, attach in await texts(_PARTITIONS) if oid in names]
         keys = {oid: f" PARTITION BY {key}" for oid, key in await texts(_PARTITION_KEYS)}
@@ -299,9 +302,9 @@ async def _read_schema(session: Session) -> _Schema:
         for oid, other in await texts(_NEEDED):
             needed[oid].append(other)
         views = {
-            oid: f"CREATE VIEW {name} {(await texts(_VIEW, oid))[0][0].rstrip(';')}"
+            oid: _create_view(name, kind, (await texts(_VIEW, oid))[0][0])
             for oid, name, kind in relations
-            if kind == "v"
+            if kind in ("v", "m")
         }
     tables = [
         _table(
@@ -318,7 +321,16 @@ async def _read_schema(session: Session) -> _Schema:
     before += (*_in_order(creates, waiting, needed), *partitions)
     after += [statement for table in tables for statement in table.after]
     tables = [table for table in tables if oids[table.name] not in keys]  # Their partitions have the rows.
-    return _Schema(before, tables, [*after, *_in_order(views, waiting, needed), *triggers], defaults, version)
+    after += _in_order(views, waiting, needed)
+    after += [create for oid, create in indexes if oid in materialized]
+    refreshes = {oid: f"REFRESH MATERIALIZED VIEW {names[oid]}" if oid in populated else "" for oid in views}
+    after += filter(None, _in_order(views, refreshes, needed))
+    return _Schema(before, tables, [*after, *triggers], defaults, version)
+
+
+def _create_view(name: str, kind: str, definition: str) -> str:
+    text = f"VIEW {name} {definition.rstrip(';')}"
+    return f"CREATE {text}" if kind == "v" else f"CREATE MATERIALIZED {text}\n  WITH NO DATA"
 
 
 def _table(

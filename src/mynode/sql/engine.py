@@ -54,7 +54,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
 from mynode.sql import plan
-from mynode.sql.binding.late import CALLED, extensions, partitions, routines
+from mynode.sql.binding.late import CALLED, extensions, held_queries, partitions, routines
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.parameters import (
     Convert,
@@ -102,7 +102,7 @@ _PreparedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion,
 
 _READ_ONLY: Final = (
     *(ast.Query, ast.Explain, ast.ShowTables, ast.ShowColumns, ast.ShowIndexes),
-    *(ast.Maintain, ast.SetConstraints),
+    *(ast.Maintain, ast.SetConstraints, ast.QueryOfMaterialized),
 )
 _SKIPS_UNREAD: Final = (
     *(plan.CreateIndex, plan.DropIndex, plan.CreateSchema, plan.DropSchema),
@@ -495,6 +495,8 @@ def _plan(
             execute = by_values(execute, tuple(knowledge.asked), variant)
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
+        if catalog.holds_queries:
+            execute = held_queries.watched(execute, node, parsed.ast, tables)
         if isinstance(node, plan.SchemaPlan) and catalog.has_routines:
             execute = routines.with_dependents(execute, node, parsed.ast)
         if catalog.additions and isinstance(node, plan.SchemaPlan):

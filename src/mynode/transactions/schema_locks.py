@@ -217,6 +217,10 @@ class _Reader:
                 facts.add(index.id)
             self.provides[self._named("name", table.schema, index.name)] = set()
         self.uses.update(self._relation(foreign_key.table) for foreign_key in table.foreign_keys)
+        for _, query in table.held_queries():
+            self.uses.update(self._relation(use.table) for use in query.uses)
+        for role in (role for policy in table.policies for role in policy.roles):
+            self._role(role)
         self._texts(each.text for each in definitions(Catalog(0, {table.key: table})))
 
     def additions(self, additions: Additions) -> None:

@@ -23,7 +23,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.routines import Routine
-from mynode.relation.schema import Check, Column, Index, Partitioning, Schema, Table, UserType, View
+from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Table, UserType, View
 from mynode.sql.binding.names import shown
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.syntax import ast
@@ -81,8 +81,8 @@ def described(name: Name, catalog: Catalog) -> str:
     """An existing object as messages name it: `sequence counter`."""
     kind = name.kind.value
     if name.kind is Kind.RELATION:
-        kinds = (("table", catalog.tables), ("view", catalog.views), ("sequence", catalog.sequences))
-        kind = next((kind for kind, relations in kinds if name.key in relations), "index")
+        table, kinds = catalog.tables.get(name.key), (("view", catalog.views), ("sequence", catalog.sequences))
+        kind = table.kind if table else next((kind for kind, relations in kinds if name.key in relations), "index")
     return f"{kind} {shown(name.key)}"
 
 
@@ -128,20 +128,25 @@ class Definition(Frozen):
     """A stored text, and where it is.
 
     Attributes:
-        part: None for the query of a view, and for the default of a domain.
+        part: None for the query of a view or a materialized view, and for the default of a domain.
     """
 
     owner: Table | View | UserType
-    part: Column | Check | Index | Partitioning | None
+    part: Column | Check | Index | Partitioning | Policy | None
     text: str
 
     def __str__(self) -> str:
         """The object that has the text, as messages name it."""
         owner = self.owner
-        if isinstance(owner, View):
-            return f"view {shown(owner.key)}"
-        of = f"table {shown(owner.key)}" if isinstance(owner, Table) else f"type {quoted(owner.name)}"
+        if isinstance(owner, UserType):
+            of = f"type {quoted(owner.name)}"
+        else:
+            of = f"{owner.kind if isinstance(owner, Table) else 'view'} {shown(owner.key)}"
         match self.part:
+            case None if self.is_query:
+                return of
+            case Policy(name=name):
+                return f"policy {name} on {of}"
             case Column(name=name, generated=generated):
                 return f"{'' if generated else 'default value for '}column {name} of {of}"
             case Check(name=name):
@@ -152,9 +157,14 @@ class Definition(Frozen):
                 return f"partition key of {of}"
         return f"default value for {of}"
 
+    @property
+    def is_query(self) -> bool:
+        """Whether it is the query of a view or a materialized view, which cannot exist without it."""
+        return self.part is None and not isinstance(self.owner, UserType)
+
     def names(self, catalog: Catalog) -> list[Name]:
         """The objects that it depends on, apart from the tables and views in a view's FROM."""
-        uses = self.owner.uses if isinstance(self.owner, View) else ()
+        uses = self.owner.uses if isinstance(self.owner, View) and self.is_query else ()
         return [*names_in(self.text), *(Name.of(use.table) for use in uses if use.table in catalog.sequences)]
 
 
@@ -182,7 +192,34 @@ def _definitions(catalog: Catalog) -> Iterator[Definition]:
         yield from (Definition(table, index, text) for index in table.indexes for text in index.expressions)
         if table.partitioning is not None:
             yield from (Definition(table, table.partitioning, text) for text in table.partitioning.keys)
-    yield from (Definition(view, None, view.query) for view in catalog.views.values())
+        yield from (Definition(table, policy, query.query) for policy, query in table.held_queries())
+    for view in catalog.views.values():
+        yield Definition(view, None, view.query)
+        yield from (Definition(view, each, each.default) for each in view.as_table.columns if each.default)
+
+
+def changed_view(view: View, change: Change) -> View:
+    """The view with a changed query and changed defaults."""
+    columns = tuple(
+        replace(own, default=each.default and change(Definition(view, each, each.default)))
+        for own, each in zip(view.columns, view.as_table.columns, strict=True)
+    )
+    return replace(view, columns=columns, query=change(Definition(view, None, view.query)) or view.query)
+
+
+def _changed_queries(table: Table, change: Change) -> Table:
+    """The table with changed `held_queries`. A policy that loses a condition is removed."""
+    texts = {(policy, query): change(Definition(table, policy, query.query)) for policy, query in table.held_queries()}
+
+    def changed(policy: Policy | None, query: View | None) -> View | None:
+        return query and replace(query, query=texts[policy, query] or query.query)
+
+    policies = tuple(
+        replace(each, using=changed(each, each.using), check=changed(each, each.check))
+        for each in table.policies
+        if all(texts[each, condition] for condition in each.conditions)
+    )
+    return replace(table, query=changed(None, table.query), policies=policies)
 
 
 def changed_table(table: Table, change: Change) -> Table:
@@ -206,7 +243,7 @@ def changed_table(table: Table, change: Change) -> Table:
         keys = tuple(change(Definition(table, by, text)) or text for text in by.keys)
         table = replace(table, partitioning=replace(by, keys=keys))
     return replace(
-        table,
+        _changed_queries(table, change),
         columns=tuple(map(column, table.columns)),
         checks=_changed_checks(table, change),
         indexes=tuple(filter(None, map(index, table.indexes))),

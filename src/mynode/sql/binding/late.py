@@ -13,11 +13,23 @@ from mynode.base.process.imports import LateModule
 from mynode.relation.routines import Routine
 from mynode.sql.syntax import ast
 
-__all__ = ["CALLED", "extensions", "inverted", "partitions", "ranges", "routines", "text_search"]
+__all__ = [
+    "CALLED",
+    "extensions",
+    "held_queries",
+    "inverted",
+    "materialized",
+    "partitions",
+    "ranges",
+    "routines",
+    "text_search",
+]
 
 if TYPE_CHECKING:
     from mynode.sql.extensions import api as extensions
+    from mynode.sql.held_queries import api as held_queries
     from mynode.sql.inverted import api as inverted
+    from mynode.sql.materialized import api as materialized
     from mynode.sql.partitions import api as partitions
     from mynode.sql.ranges import api as ranges
     from mynode.sql.routines import door as routines
@@ -26,6 +38,8 @@ else:
     extensions = LateModule("mynode.sql.extensions.api", "extensions")
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
+    held_queries = LateModule("mynode.sql.held_queries.api", "materialized views and policies")
+    materialized = LateModule("mynode.sql.materialized.api", "materialized views")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
     routines = LateModule("mynode.sql.routines.door", "functions and triggers")

@@ -67,6 +67,7 @@ class TableNames:
 
     Attributes:
         may_name_ctid: if so, scans also return the keys of their rows.
+        only_defines: the plan only tells what a stored query means. It never runs, so it needs no policies.
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
@@ -83,17 +84,18 @@ class TableNames:
         "catalog",
         "locked",
         "may_name_ctid",
-        "may_name_ctid",
         "named",
         "needs",
         "notices",
+        "only_defines",
         "path",
         "used",
         "used_views",
     )
 
-    def __init__(self, catalog: Catalog) -> None:
+    def __init__(self, catalog: Catalog, *, only_defines: bool = False) -> None:
         self.catalog = catalog
+        self.only_defines = only_defines
         use_types(catalog)
         self.may_name_ctid = False
         self.path = catalog.visible(search_path())
@@ -110,7 +112,7 @@ class TableNames:
         """The names for a view's query. They refer to the same tables and columns as when the view was created, even if
         those have been renamed.
         """
-        inner = TableNames(self.catalog)
+        inner = TableNames(self.catalog, only_defines=self.only_defines)
         inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
         inner.needs, inner._reader = self.needs, None if view.is_invoker else view.owner
         inner._bound = {use.written: use for use in view.uses}
@@ -171,6 +173,15 @@ class TableNames:
 
     def find(self, name: ast.TableName) -> Table:
         """The table with this name. Raises `UndefinedTableError`, `WrongObjectTypeError` or as `look_up` does."""
+        table = self.find_stored(name)
+        if table.query is not None:
+            raise WrongObjectTypeError(
+                f'"{name.name}" is not a table', detail="It is a materialized view.", position=name.position
+            )
+        return table
+
+    def find_stored(self, name: ast.TableName) -> Table:
+        """Like `find`, for statements that also accept a materialized view."""
         table = self.look_up(name)
         if table is not None:
             return table

@@ -217,7 +217,8 @@ def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:
 def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
     """The error for a missing privilege."""
     start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
-    return InsufficientPrivilegeError(f"{start} {on.kind if isinstance(on, Routine) else KINDS[type(on)]} {on.name}")
+    kind = on.kind if isinstance(on, Routine | Table) else KINDS[type(on)]
+    return InsufficientPrivilegeError(f"{start} {kind} {on.name}")
 
 
 def _reached(catalog: Catalog, role: Role, *, by_set_role: bool = False) -> frozenset[int]:

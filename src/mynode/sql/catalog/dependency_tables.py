@@ -31,15 +31,16 @@ _INTERNAL: Final = "i"
 
 
 def _rules(objects: CatalogObjects) -> Iterator[Row]:
-    for key, view in sorted(objects.catalog.views.items()):
-        yield objects.rule_oid(view), "_RETURN", objects.oid_of(key), "1", "O", True, "<>", view.query
+    for view in objects.catalog.all_views():
+        yield objects.rule_oid(view), "_RETURN", objects.oid_of(view.key), "1", "O", True, "<>", view.query
 
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for rows in (_of_types, _of_columns, _of_constraints, _of_indexes):
         yield from rows(objects)
-    for view in objects.catalog.views.values():
-        yield from ((_RULE_OID, objects.rule_oid(view), 0, *needed) for needed in _needed_by_view(view, objects))
+    for view in objects.catalog.all_views():
+        yield _RULE_OID, objects.rule_oid(view), 0, CLASS_OID, objects.oid_of(view.key), 0, _INTERNAL
+        yield from ((_RULE_OID, objects.rule_oid(view), 0, *needed) for needed in needed_by_query(view, objects))
 
 
 def named_objects(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
@@ -131,11 +132,11 @@ def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:
                 yield from ((CLASS_OID, oid, 0, *needed) for needed in named_objects(text, objects))
 
 
-def _needed_by_view(view: View, objects: CatalogObjects) -> Iterator[Row]:
-    yield CLASS_OID, objects.oid_of(view.key), 0, _INTERNAL
+def needed_by_query(view: View, objects: CatalogObjects) -> Iterator[Row]:
+    """Like `named_objects`, for a stored query with the tables and columns that it uses."""
     yield from named_objects(view.query, objects)
     bound, catalog = bound_view(view, objects.catalog), objects.catalog
-    for key in sorted({use.table for use in view.uses}):
+    for key in sorted(filter(catalog.has_relation, {use.table for use in view.uses})):
         oid, table = objects.oid_of(key), catalog.tables.get(key)
         columns = enumerate(() if table is None else table.columns, 1)
         numbers = [number for number, column in columns if bound and (key, column.slot) in bound.columns]

@@ -231,9 +231,10 @@ class CatalogFacts:
 
     def view_definition(self, oid: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(oid)
-        if relation is None or not isinstance(relation.of, View):
+        if relation is None or relation.index is not None:
             return None
-        return view_definition(relation.of, self._objects.catalog, pretty=pretty)
+        view = relation.of.as_view if isinstance(relation.of, Table) else relation.of
+        return view_definition(view, self._objects.catalog, pretty=pretty) if isinstance(view, View) else None
 
     def function(self, oid: int) -> tuple[str, str] | None:
         row = self._row(_FUNCTIONS[0], oid)

@@ -45,6 +45,11 @@ def _yes(condition: bool) -> Value:
     return "YES" if condition else "NO"
 
 
+def _listed(catalog: Catalog) -> list[RelationKey]:
+    """The tables and views. The standard has no materialized views."""
+    return sorted((*(key for key, table in catalog.tables.items() if table.query is None), *catalog.views))
+
+
 def _tables(catalog: Catalog) -> list[Table]:
     return [catalog.tables[key] for key in sorted(catalog.tables)]
 
@@ -59,7 +64,7 @@ def _schemata(catalog: Catalog) -> Iterator[Row]:
 
 
 def _table_rows(catalog: Catalog) -> Iterator[Row]:
-    for name in sorted({*catalog.tables, *catalog.views}):
+    for name in _listed(catalog):
         kind = "LOCAL TEMPORARY" if is_temporary(schema_of(name)) else "BASE TABLE"
         yield (*_of(catalog, name), *(("VIEW", "NO") if name in catalog.views else (kind, "YES")), "NO")
 
@@ -77,11 +82,8 @@ def _view_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _columns(catalog: Catalog) -> Iterator[tuple[RelationKey, int, Column]]:
     """The columns of all tables and views, each with its number."""
-    for key in sorted({*catalog.tables, *catalog.views}):
-        if key in catalog.views:
-            columns = tuple(Column(shown.name, shown.type, False, 0) for shown in catalog.views[key].columns)
-        else:
-            columns = catalog.tables[key].columns
+    for key in _listed(catalog):
+        columns = catalog.views[key].as_table.columns if key in catalog.views else catalog.tables[key].columns
         yield from ((key, number, column) for number, column in enumerate(columns, 1))
 
 

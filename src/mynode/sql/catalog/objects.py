@@ -52,7 +52,8 @@ class Relation(Frozen):
     """An object with a row in `pg_class`.
 
     Attributes:
-        kind: `r` for a table, `v` for a view, `i` for an index, `S` for a sequence, `c` for a composite type.
+        kind: `r` for a table, `v` for a view, `m` for a materialized view, `i` for an index, `S` for a sequence, `c`
+            for a composite type.
         of: the table, view, sequence or system table. For an index, its table.
         index: the index, if it is one.
         type: the oid of the composite type that it describes, or 0.
@@ -107,7 +108,7 @@ class CatalogObjects:
         self.constraints = {constraint.oid: constraint for constraint in self._found_constraints()}
         self.defaults = {
             self._checksums["default", table.key, column.name]: (table, ordinal)
-            for table in catalog.tables.values()
+            for table in _with_defaults(catalog)
             for ordinal, column in enumerate(table.columns)
             if has_default(column)
         }
@@ -146,7 +147,7 @@ class CatalogObjects:
         for table in self.catalog.tables.values():
             pause_if_due()
             schema = table.schema
-            yield Relation(FIRST_ID + table.id, "r", schema, table.name, table)
+            yield Relation(FIRST_ID + table.id, "r" if table.query is None else "m", schema, table.name, table)
             if table.primary_key is not None:
                 name = table.primary_key.name
                 oid = self._checksums["key", relation_key(schema, name)]
@@ -234,7 +235,7 @@ def _composites(catalog: Catalog) -> Iterator[tuple[str, UserType]]:
 
 def _without_ids(catalog: Catalog) -> Iterator[tuple[str, ...]]:
     """For each object without an id, the texts for its checksum."""
-    for view in catalog.views.values():
+    for view in catalog.all_views():
         yield "view", view.key
         yield "rule", view.key
     yield from (("type", str(type_.oid)) for _, type_ in _composites(catalog))
@@ -244,9 +245,14 @@ def _without_ids(catalog: Catalog) -> Iterator[tuple[str, ...]]:
             yield "key", relation_key(table.schema, table.primary_key.name)
         for name in table.constraint_names():
             yield "constraint", table.key, name
-        for column in table.columns:
-            if has_default(column):
-                yield "default", table.key, column.name
+    for table in _with_defaults(catalog):
+        yield from (("default", table.key, column.name) for column in table.columns if has_default(column))
+
+
+def _with_defaults(catalog: Catalog) -> Iterator[Table]:
+    """The tables, and the views whose columns have defaults."""
+    yield from catalog.tables.values()
+    yield from (view.as_table for view in catalog.views.values() if any(each.default for each in view.columns))
 
 
 def checksum_oids(keys: Iterator[tuple[str, ...]]) -> dict[tuple[str, ...], int]:

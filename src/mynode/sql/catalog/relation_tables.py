@@ -67,20 +67,21 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
     for relation in objects.relations.values():
         pause_if_due()
         of, kind = relation.of, relation.kind
-        table = of if isinstance(of, Table) and kind == "r" else None
+        table = of if isinstance(of, Table) and kind in "rm" else None
         yield (
             *(
                 relation.oid,
                 relation.name,
                 objects.schemas[relation.schema],
                 OWNER if isinstance(of, SystemTable) else of.owner,
-                HEAP * (kind == "r") if relation.index is None else METHODS[method_of(relation.index)],
+                HEAP * (kind in "rm") if relation.index is None else METHODS[method_of(relation.index)],
                 relation.oid,
             ),
             *(-1.0, table is not None and bool(table.primary_key or table.indexes)),
             *("t" if is_temporary(relation.schema) else "p", kind),
-            *(len(_columns(relation)), len(table.checks) if table else 0, kind == "v"),
-            *(_has_triggers(of) and kind != "i", True, "d" if kind == "r" else "n"),
+            *(len(_columns(relation)), len(table.checks) if table else 0, kind in "vm"),
+            *(_has_triggers(of) and kind != "i", table is None or table.is_populated, "d" if kind in "rm" else "n"),
+            *((table.has_row_security, table.forces_row_security) if table else (False, False)),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
             (of.options or None) if isinstance(of, View) else None,
             relation.type,
@@ -101,7 +102,7 @@ def _columns(relation: Relation) -> abc.Sequence[Column]:
     if isinstance(of, SystemTable):
         return _system_columns(of.full_name)
     if isinstance(of, View):
-        return [Column(column.name, column.type, False, 0, domain=column.domain) for column in of.columns]
+        return of.as_table.columns
     if isinstance(index, Index):
         types = [*column_types(of, index), *(of.columns[ordinal].type for ordinal in index.included)]
         return [Column(name, type_, False, 0) for name, type_ in zip(column_names(of, index), types, strict=True)]
@@ -146,9 +147,17 @@ def _views(objects: CatalogObjects) -> Iterator[Row]:
 
 def _tables(objects: CatalogObjects) -> Iterator[Row]:
     for _, table in sorted(objects.catalog.tables.items()):
-        has_triggers = bool(table.foreign_keys or table.referenced_by)
-        has_indexes = bool(table.indexes or table.primary_key)
-        yield table.schema, table.name, objects.role_name(table.owner), has_indexes, False, has_triggers, False
+        if table.query is None:
+            has_triggers = bool(table.foreign_keys or table.referenced_by)
+            has_indexes, owner = bool(table.indexes or table.primary_key), objects.role_name(table.owner)
+            yield table.schema, table.name, owner, has_indexes, False, has_triggers, table.has_row_security
+
+
+def _materialized_views(objects: CatalogObjects) -> Iterator[Row]:
+    for _, table in sorted(objects.catalog.tables.items()):
+        if (view := table.as_view) is not None:
+            owner, definition = objects.role_name(table.owner), view_definition(view, objects.catalog)
+            yield table.schema, table.name, owner, bool(table.indexes), table.is_populated, definition
 
 
 # --- indexes and constraints -----------------------------------------------------------------------------------------
@@ -284,7 +293,7 @@ def _sequence_texts(objects: CatalogObjects) -> Iterator[Row]:
 RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_class": Filling(
         "oid relname relnamespace relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts "
-        "relchecks relhasrules relhastriggers relispopulated relreplident "
+        "relchecks relhasrules relhastriggers relispopulated relreplident relrowsecurity relforcerowsecurity "
         "relacl reloptions reltype",
         _classes,
     ),
@@ -313,6 +322,9 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
         "schemaname tablename tableowner hasindexes hasrules hastriggers rowsecurity", _tables
     ),
     "pg_catalog.pg_views": Filling("schemaname viewname viewowner definition", _views),
+    "pg_catalog.pg_matviews": Filling(
+        "schemaname matviewname matviewowner hasindexes ispopulated definition", _materialized_views
+    ),
     "pg_catalog.pg_indexes": Filling("schemaname tablename indexname indexdef", _index_texts),
     "pg_catalog.pg_sequences": Filling(
         "schemaname sequencename sequenceowner data_type start_value min_value max_value increment_by cycle cache_size",

@@ -15,11 +15,11 @@ from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, Catal
 from mynode.values.types import Row
 
 
-def _relations(kind: str) -> Callable[[CatalogObjects], Iterator[Row]]:
+def _relations(kinds: str) -> Callable[[CatalogObjects], Iterator[Row]]:
     return lambda objects: (
         (relation.oid, relation.schema, relation.name)
         for relation in with_pauses(objects.relations.values())
-        if relation.kind == kind and relation.schema not in SYSTEM_SCHEMAS
+        if relation.kind in kinds and relation.schema not in SYSTEM_SCHEMAS
     )
 
 
@@ -33,7 +33,7 @@ def _databases(objects: CatalogObjects) -> Iterator[Row]:
     return ((FIRST_DATABASE_OID + database.id, database.name) for database in objects.catalog.databases.values())
 
 
-_TABLES: Final = Filling("relid schemaname relname", _relations("r"))
+_TABLES: Final = Filling("relid schemaname relname", _relations("rm"))
 _INDEXES: Final = Filling("relid indexrelid schemaname relname indexrelname", _indexes)
 _OF_RELATIONS: Final = {
     **dict.fromkeys(("stat_{}_tables", "stat_xact_{}_tables", "statio_{}_tables"), _TABLES),

@@ -283,7 +283,7 @@ class _AccessChange:
         for name in dict.fromkeys(named.names):
             match named.kind:
                 case "TABLE" | "VIEW":
-                    yield self._names.view(name) or self._names.sequence(name) or self._names.find(name)
+                    yield self._names.view(name) or self._names.sequence(name) or self._names.find_stored(name)
                 case "SEQUENCE":
                     sequence = self._names.sequence(name)
                     if sequence is None:

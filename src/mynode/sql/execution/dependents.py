@@ -19,7 +19,16 @@ from datetime import datetime
 from typing import TypeAlias
 
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import FIRST_OID, Catalog, change_view, discard, drop_relation, put_schema, put_table
+from mynode.relation.catalog import (
+    FIRST_OID,
+    Catalog,
+    change_view,
+    discard,
+    drop_relation,
+    drop_table,
+    put_schema,
+    put_table,
+)
 from mynode.relation.schema import Column, Partitioning, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (
@@ -29,11 +38,13 @@ from mynode.sql.binding.dependencies import (
     Name,
     changed_schema,
     changed_table,
+    changed_view,
     definitions,
     described,
     exists,
     renamed,
 )
+from mynode.sql.binding.late import held_queries
 from mynode.sql.binding.names import cascade_notices, resolve_type, shown
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.conversions import reads_times
@@ -158,13 +169,18 @@ def drop_definitions(transaction: Transaction, broken: list[Definition], what: s
         raise still_needed(what, details, "Drop the generated column first.")
     if any(isinstance(each.part, Partitioning) for each in broken):
         raise still_needed(what, details, "Drop the partitioned table first.")
-    views = [each.owner.key for each in broken if isinstance(each.owner, View)]
-    views += [view.key for view in Catalog.load(transaction).views_on(views)]
-    for key in views:
-        drop_relation(transaction, key)
+    before = Catalog.load(transaction)
+    owners = [each.owner for each in broken if each.is_query and isinstance(each.owner, Table | View)]
+    views = before.views_on(owner.key for owner in owners)
+    for relation in (*owners, *views):
+        if isinstance(relation, Table):
+            drop_table(transaction, relation)
+        else:
+            drop_relation(transaction, relation.key)
     dropped = {(str(each), each.text) for each in broken}
     change_definitions(transaction, lambda each: None if (str(each), each.text) in dropped else each.text)
-    return list(dict.fromkeys((*map(str, broken), *(f"view {shown(key)}" for key in views))))
+    more = held_queries.drop_broken(transaction, before, cascade=True) if before.holds_queries else []
+    return list(dict.fromkeys((*map(str, broken), *(f"view {shown(view.key)}" for view in views), *more)))
 
 
 def change_definitions(transaction: Transaction, change: Change) -> None:
@@ -178,5 +194,5 @@ def change_definitions(transaction: Transaction, change: Change) -> None:
             put_table(transaction, new_table)
             discard(transaction, table, new_table)
     for view in catalog.views.values():
-        if (query := change(Definition(view, None, view.query))) and query != view.query:
-            change_view(transaction, replace(view, query=query))
+        if (new_view := changed_view(view, change)) != view:
+            change_view(transaction, new_view)

@@ -116,6 +116,9 @@ def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, 
         if any(dropped.name in _extensions_in(column.type) for column in view.columns):
             yield f"view {shown(view.key)}", f"DROP VIEW IF EXISTS {shown(view.key, ())} CASCADE"
     for table in with_pauses(catalog.tables.values()):
+        if table.query is not None and any(dropped.name in _extensions_in(column.type) for column in table.columns):
+            yield f"{table.kind} {shown(table.key)}", f"DROP MATERIALIZED VIEW IF EXISTS {shown(table.key, ())} CASCADE"
+            continue
         for index in table.indexes:
             if index.method != "btree" and dropped.name in _class_owners(table, index):
                 name = quoted(index.name)

@@ -70,7 +70,7 @@ def _named(statement: ast.Reindex, tables: TableNames) -> Iterator[tuple[Table, 
     if kind == "index" and (found := tables.index(name)):
         yield found
     elif kind in ("index", "table") and not tables.primary_key(name):
-        table = tables.find(name)
+        table = tables.find_stored(name)
         yield from ((table, index) for index in table.indexes)
     elif kind in ("schema", "database"):
         if kind == "schema" and name.name not in (*catalog.schemas, "pg_catalog"):

@@ -20,6 +20,7 @@ from mynode.base.sql_errors import (
     GeneratedAlwaysError,
     SqlSyntaxError,
     UndefinedColumnError,
+    WrongObjectTypeError,
 )
 from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
@@ -104,7 +105,10 @@ class ChangePlanner:
         view = self._tables.view(statement.table.table)
         if view is not None and view.triggers:
             return routines.table_for_view(view, statement)
-        return self._tables.find(statement.table.table)
+        table = self._tables.find_stored(statement.table.table)
+        if table.query is not None:
+            raise WrongObjectTypeError(f'cannot change materialized view "{table.name}"')
+        return table
 
     # --- INSERT -------------------------------------------------------------------------------------------------------
 

@@ -239,7 +239,7 @@ class FromPlanner:
         if sequence is not None:
             self._tables.note_named(reference.table, sequence)
             return self._sequence(sequence, name, reference)
-        table = self._tables.find(reference.table)
+        table = self._tables.find_stored(reference.table)
         self._tables.need(SELECT, table)
         row_key = (
             self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._locking or self._tables.may_name_ctid else None

@@ -18,9 +18,9 @@ from mynode.sql.syntax.parser import parse_stored_query
 
 def bind_view(view: View, catalog: Catalog) -> BoundView:
     """The meaning of a view's query in this catalog."""
-    tree = parse_stored_query(view.query)
+    tree, tables = parse_stored_query(view.query), TableNames(catalog, only_defines=True).in_view(view)
     with taking_notes() as notes, as_stored():
-        query = QueryPlanner(TableNames(catalog).in_view(view), ParameterTypes({}), ColumnIds()).query(tree)
+        query = QueryPlanner(tables, ParameterTypes({}), ColumnIds()).query(tree)
     columns = frozenset(
         (scan.table.key, column.slot)
         for scan in nodes(query)

@@ -115,9 +115,13 @@ def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
 def notes_of(definition: Definition, catalog: Catalog) -> Notes | None:
     """What the parts of a definition mean; None for a view that has no meaning in this session."""
     owner, ids = definition.owner, ColumnIds()
-    if isinstance(owner, View):
-        bound = bound_view(owner, catalog)
+    queries = [owner] if isinstance(owner, View) else []
+    queries += [query for _, query in owner.held_queries()] if isinstance(owner, Table) else []
+    if (view := next((each for each in queries if each.query == definition.text), None)) is not None:
+        bound = bound_view(view, catalog)
         return None if bound is None else bound.notes
+    if isinstance(owner, View):
+        owner = owner.as_table
     if isinstance(owner, Table):
         columns = ids.of_table(owner, owner.name)
     else:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import assert_never
+from typing import Final, assert_never
 
 from mynode.base.errors import OperationRefusedError
 from mynode.base.invariant import unreachable
@@ -70,6 +70,8 @@ from mynode.sql.schema.views import needs_key, still_needed, uses_column
 from mynode.sql.syntax import ast
 from mynode.values.types import holds_the_same
 
+_OF_MATERIALIZED: Final = (ast.RenameTable, ast.SetSchema, ast.RenameColumn, ast.SetColumnOption)
+
 
 def plan_alter_table(
     statement: ast.AlterTable, tables: TableNames, ids: ColumnIds
@@ -80,8 +82,13 @@ def plan_alter_table(
     elif tables.look_up(statement.table) is None:
         tables.skip(f'relation "{statement.table.name}" does not exist')
         return plan.AlterTable(None, tables.key(statement.table))
-    table = tables.find(statement.table)
+    table = tables.find_stored(statement.table)
     tables.need(OWNERSHIP, table)
+    if table.query is not None and not all(isinstance(each, _OF_MATERIALIZED) for each in statement.alterations):
+        raise WrongObjectTypeError(
+            f'this ALTER action cannot be performed on relation "{table.name}"',
+            detail="This operation is not supported for materialized views.",
+        )
     match statement.alterations:
         case [ast.RenameTable() | ast.SetSchema() as move]:
             return move_table(table, move, tables)

@@ -26,7 +26,7 @@ def plan_analyze(statement: ast.Maintain, tables: TableNames) -> plan.Analyze:
             message = f'skipping "{name.name}" --- cannot analyze non-tables or special system tables'
             tables.notices.append(Notice(message, "01000", "WARNING"))
         else:
-            table = tables.find(name)
+            table = tables.find_stored(name)
             found.append((table, _ordinals(table, columns)))
     for table in () if statement.tables else tables.catalog.tables.values():
         is_own = not is_temporary(table.schema) or table.schema == real_schema(TEMPORARY)

@@ -52,7 +52,7 @@ def _commented(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
             return plan.CommentOn(replace(view, comment=text))
         case ast.Commented.COLUMN if tables.view(name) is not None:
             raise FeatureNotSupportedError("comments on a view's columns are not supported", position=name.position)
-    table = tables.find(name)
+    table = tables.find_stored(name) if statement.kind is ast.Commented.COLUMN else tables.find(name)
     if statement.part is None:
         return plan.CommentOn(replace(table, comment=text))
     if statement.kind is ast.Commented.COLUMN:

@@ -52,7 +52,7 @@ def plan_create_index(statement: ast.CreateIndex, tables: TableNames) -> plan.Cr
     Raises `DuplicateTableError` if the name is taken.
     """
     tables.check_schema(statement.table)
-    table = tables.find(statement.table)
+    table = tables.find_stored(statement.table)
     tables.need(OWNERSHIP, table)
     is_taken = partial(tables.is_taken, table.schema)
     draft = index_draft(statement, table, tables)

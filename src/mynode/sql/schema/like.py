@@ -50,7 +50,7 @@ def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> T
 
 def _source(like: ast.LikeTable, tables: TableNames) -> Table:
     view = tables.view(like.table)
-    found = view or tables.find(like.table)
+    found = view or tables.find_stored(like.table)
     tables.need(SELECT, found)
     if isinstance(found, Table):
         return found

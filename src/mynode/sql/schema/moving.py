@@ -78,14 +78,17 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
         return _moved_sequence(relation, keys)
     key = keys.get(relation.key, relation.key)
     schema, name = schema_of(key), name_of(key)
+
+    def followed(view: View) -> View:
+        return replace(view, uses=tuple(replace(use, table=keys.get(use.table, use.table)) for use in view.uses))
+
     if isinstance(relation, View):
-        uses = tuple(replace(use, table=keys.get(use.table, use.table)) for use in relation.uses)
-        return replace(relation, schema=schema, name=name, uses=uses)
+        return replace(followed(relation), schema=schema, name=name)
     checks = relation.checks
     if key != relation.key:  # old conditions can have the table's name in them
         checks = tuple(replace(check, condition=without_table(check.condition)) for check in checks)
     return replace(
-        relation,
+        relation.with_queries(followed),
         schema=schema,
         name=name,
         columns=tuple(

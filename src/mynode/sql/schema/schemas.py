@@ -74,7 +74,7 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
             raise _missing(name)
     dropped = {key: table for key, table in sorted(catalog.tables.items()) if table.schema in names}
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
-    views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), "table", cascade=True)}
+    views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), cascade=True)}
     sequences = {sequence.key: sequence for sequence in owned_by(dropped, catalog)}
     sequences |= {key: sequence for key, sequence in sorted(catalog.sequences.items()) if sequence.schema in names}
     altered = without_defaults(sequences.values(), dropped, tables, cascade=True)
@@ -95,7 +95,7 @@ def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog
     """The objects dropped with the schemas, each paired with the object it depends on."""
     keys = {table.key for table in dropped.tables}
     for table in dropped.tables:
-        yield f"table {shown(table.key)}", f"schema {table.schema}"
+        yield f"{table.kind} {shown(table.key)}", f"schema {table.schema}"
     for schema in schemas:
         yield from ((f"type {schema}.{type_.name}", f"schema {schema}") for type_ in catalog.schemas[schema].types)
     for sequence in dropped.sequences:

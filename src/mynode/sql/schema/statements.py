@@ -15,7 +15,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, inverted, partitions, routines
+from mynode.sql.binding.late import extensions, inverted, materialized, partitions, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -70,7 +70,7 @@ class Planner:
                 return plan_analyze(statement, self._tables)
             case ast.Maintain(command, tables):
                 for name in tables:
-                    self._tables.find(name)
+                    self._tables.find_stored(name)
                 return plan.Nothing(command)
             case ast.Reindex():
                 return inverted.plan_reindex(statement, self._tables)
@@ -84,6 +84,10 @@ class Planner:
                 return routines.plan_statement(text, self._tables, self._parameters)
             case ast.ExtensionStatement(text):
                 return extensions.plan_statement(text)
+            case ast.MaterializedStatement(text):
+                return materialized.plan_statement(text)
+            case ast.QueryOfMaterialized(name):
+                return plan.Select(materialized.rows_of(name, self._tables, self._queries()))
             case ast.ShowColumns():
                 return self._show_columns(statement.table)
             case ast.ShowIndexes():
@@ -121,7 +125,7 @@ class Planner:
             case ast.DropTable():
                 return self._drop_table(statement)
             case ast.CreateView():
-                return create_view(statement, self._tables, self._ids)
+                return create_view(statement, self._tables)
             case ast.DropView():
                 return drop_view(statement, self._tables)
             case ast.CreateIndex():
@@ -214,16 +218,19 @@ class Planner:
         view = self._tables.view(name)
         if view is not None:
             return show_view_columns(self._queries().view(view, name).columns, self._ids)
-        return show_columns(self._tables.find(name), self._ids)
+        return show_columns(self._tables.find_stored(name), self._ids)
 
     def _show_indexes(self, name: ast.TableName) -> plan.Select:
-        return show_indexes(None if self._tables.view(name) is not None else self._tables.find(name), self._ids)
+        return show_indexes(None if self._tables.view(name) is not None else self._tables.find_stored(name), self._ids)
 
     def _drop_table(self, statement: ast.DropTable) -> plan.DropTable:
         dropped: dict[RelationKey, Table] = {}
         missing: list[RelationKey] = []
         for name in statement.tables:
             table = self._tables.look_up(name)
+            if table is not None and table.query is not None and not statement.is_materialized:
+                hint = "Use DROP MATERIALIZED VIEW to remove a materialized view."
+                raise WrongObjectTypeError(f'"{name.name}" is not a table', position=name.position, hint=hint)
             if table is not None:
                 self._tables.need(OWNERSHIP, table)
                 dropped[table.key] = table
@@ -237,7 +244,7 @@ class Planner:
                 missing.append(self._tables.missing(name, "table", if_exists=statement.if_exists))
         if not statement.cascade:
             _refuse_referenced(dropped, self._tables)
-        views = views_to_drop(self._tables.catalog, dropped, "table", cascade=statement.cascade)
+        views = views_to_drop(self._tables.catalog, dropped, cascade=statement.cascade)
         constraints = [
             f"constraint {key.name} on table {shown(child.key)}" for child, key in _references(dropped, self._tables)
         ]

@@ -314,10 +314,14 @@ class _Change:
         return replace(column, type=self.type(column.type), domain=column.domain and self.user_type(column.domain))
 
     def table(self, table: Table) -> Table:
+        table = table.with_queries(self.view)
         return _with_texts(replace(table, columns=tuple(map(self.column, table.columns))), self.text)
 
     def view(self, view: View) -> View:
-        columns = tuple(replace(column, type=self.type(column.type)) for column in view.columns)
+        columns = tuple(
+            replace(each, type=self.type(each.type), default=each.default and self.text(each.default))
+            for each in view.columns
+        )
         return replace(view, columns=columns, query=self.text(view.query))
 
 
@@ -387,6 +391,10 @@ def _refuse_label_in_texts(label: str, finding: _Change, catalog: Catalog) -> No
     views = {key: view for key, view in catalog.views.items() if finding.view(view) != view}
     for view in (*views.values(), *catalog.views_on([*using, *views])):
         check(shown(view.key), view.query)
+    for key, table in catalog.tables.items():
+        for _, query in table.held_queries():
+            if key in using or query.uses_any((*using, *(view.key for view in catalog.views_on(using)), *views)):
+                check(shown(key), query.query)
     for _, type_ in _dependent_types(finding, catalog):
         check(type_.name, " , ".join((type_.default or "", *(each.condition for each in type_.checks))))
 
@@ -427,7 +435,11 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
     if dependent and not statement.cascade:
         raise still_needed(what, [f"{each} depends on {what}" for each in dependent])
     tables.cascade(dependent)
-    altered = tuple(_without_columns(catalog.tables[key], names, tables) for key, names in columns.items())
+    altered = tuple(
+        _without_columns(catalog.tables[key], names, tables)
+        for key, names in columns.items()
+        if catalog.tables[key].query is None  # A materialized view is dropped with what it selects.
+    )
     for after in (each.alteration for each in altered if each.alteration):
         if any(other.key in columns for other in after.others):
             detail = f"a foreign key of table {shown(after.table.key)} depends on {what}"

@@ -27,10 +27,11 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import TEMPORARY, RelationKey, is_temporary
+from mynode.relation.names import TEMPORARY, RelationKey, is_temporary, schema_of
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table, View, ViewColumn, ViewUse
 from mynode.sql import plan
+from mynode.sql.binding.dependencies import Name, described
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -52,7 +53,7 @@ from mynode.values.types import has_rows, is_stored
 _STAR: Final = re.compile(r'(?:(?:"(?:[^"]|"")*"|\w+)\s*\.\s*)*\*')
 
 
-def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -> plan.CreateView:
+def create_view(statement: ast.CreateView, tables: TableNames) -> plan.CreateView:
     """The plan of a CREATE VIEW. Raises `SqlError`."""
     schema = tables.schema_for(statement.view)
     name, position = statement.view.name, statement.view.position
@@ -62,35 +63,47 @@ def create_view(statement: ast.CreateView, tables: TableNames, ids: ColumnIds) -
         raise WrongObjectTypeError(f'"{name}" is not a view', position=position)
     if replaced is None and tables.is_taken(schema, name):
         raise DuplicateTableError(f'relation "{name}" already exists', position=position)
-    tables.named.clear()
-    needs = dict(tables.needs)
+    view = define_view(statement, schema, tables.catalog)
+    for use in view.uses:  # The statement depends on their definitions.
+        if use.table in tables.catalog.tables:
+            tables.known(use.table)
+        elif use.table in tables.catalog.views:
+            tables.used_views[use.table] = tables.catalog.views[use.table]
+    if not is_temporary(schema) and uses_temporary(view):
+        tables.notices.append(Notice(f'view "{name}" will be a temporary view'))
+        return create_view(replace(statement, view=replace(statement.view, schema=TEMPORARY)), tables)
+    if replaced is not None:
+        tables.need(OWNERSHIP, replaced)
+        if view.key in tables.used_views and view.key in _reached(view, tables.catalog):
+            raise InvalidTableDefinitionError(f'view "{name}" would depend on itself', position=position)
+        _check_replacement(replaced.columns, view.columns, position)
+        kept = (replace(new, default=old.default) for old, new in zip(replaced.columns, view.columns, strict=False))
+        view = replace(view, columns=(*kept, *view.columns[len(replaced.columns) :]))
+    return plan.CreateView(view, replaced)
+
+
+def define_view(statement: ast.CreateView, schema: str, catalog: Catalog) -> View:
+    """The view as it is stored. Privileges on its tables are checked when it is used, not here. Raises `SqlError`."""
+    tables, ids = TableNames(catalog, only_defines=True), ColumnIds()
     # The statement's own tree is planned first, because its errors have their positions in the statement.
     QueryPlanner(tables, ParameterTypes({}), ids).query(statement.query)
     planner = QueryPlanner(tables, ParameterTypes({}), ids)
     query = planner.query(parse_stored_query(statement.text))
-    if not is_temporary(schema) and any(is_temporary(used.schema) for used in tables.named.values()):
-        tables.notices.append(Notice(f'view "{name}" will be a temporary view'))
-        return create_view(replace(statement, view=replace(statement.view, schema=TEMPORARY)), tables, ids)
-    tables.needs.clear()  # Privileges on the tables are checked when the view is used, not when it is created.
-    tables.needs.update(needs)
     names = _column_names(statement, query.columns)
     columns = tuple(map(ViewColumn, names, (column.declared_type for column in query.columns)))
     for column in columns:
         if has_rows(column.type) and not is_stored(column.type):
             raise InvalidTableDefinitionError(
-                f'column "{column.name}" has pseudo-type {column.type}', position=position
+                f'column "{column.name}" has pseudo-type {column.type}', position=statement.view.position
             )
     uses = tuple(_use(known, tables.named[known]) for known in sorted(tables.named))
-    view = View(
-        name, columns, _for_storing(_written_out(statement.text, planner.stars), tables.catalog), uses, schema=schema
-    )
-    view = with_options(view, statement.options)
-    if replaced is not None:
-        tables.need(OWNERSHIP, replaced)
-        if view.key in tables.used_views and view.key in _reached(view, tables.catalog):
-            raise InvalidTableDefinitionError(f'view "{name}" would depend on itself', position=position)
-        _check_replacement(replaced.columns, columns, position)
-    return plan.CreateView(view, replaced)
+    text = _for_storing(_written_out(statement.text, planner.stars), catalog)
+    return with_options(View(statement.view.name, columns, text, uses, schema=schema), statement.options)
+
+
+def uses_temporary(view: View) -> bool:
+    """Whether the query names a temporary table, view or sequence."""
+    return any(is_temporary(schema_of(use.table)) for use in view.uses)
 
 
 def with_options(view: View, options: ast.ViewOptions) -> View:
@@ -103,7 +116,7 @@ def with_options(view: View, options: ast.ViewOptions) -> View:
 
 def _for_storing(text: str, catalog: Catalog) -> str:
     """The query as `defining` describes it. System tables get their schemas, because `uses` does not have them."""
-    tree, tables = parse_stored_query(text), TableNames(catalog)
+    tree, tables = parse_stored_query(text), TableNames(catalog, only_defines=True)
     with taking_notes() as notes:
         QueryPlanner(tables, ParameterTypes({}), ColumnIds()).query(tree)
     system = {
@@ -197,19 +210,18 @@ def drop_view(statement: ast.DropView, tables: TableNames) -> plan.DropView:
         if view is not None:
             tables.need(OWNERSHIP, view)
             dropped[view.key] = view
-        elif tables.look_up(name) is not None:
-            raise WrongObjectTypeError(
-                f'"{name.name}" is not a view', position=name.position, hint="Use DROP TABLE to remove a table."
-            )
+        elif (table := tables.look_up(name)) is not None:
+            hint = f"Use DROP {table.kind.upper()} to remove a {table.kind}."
+            raise WrongObjectTypeError(f'"{name.name}" is not a view', position=name.position, hint=hint)
         else:
             missing.append(tables.missing(name, "view", if_exists=statement.if_exists))
-    dependent = views_to_drop(tables.catalog, dropped, "view", cascade=statement.cascade)
+    dependent = views_to_drop(tables.catalog, dropped, cascade=statement.cascade)
     tables.cascade([f"view {shown(view.key)}" for view in dependent])
     dropped.update((view.key, view) for view in dependent)
     return plan.DropView(tuple(dropped.values()), tuple(missing))
 
 
-def views_to_drop(catalog: Catalog, keys: Iterable[RelationKey], kind: str, *, cascade: bool) -> tuple[View, ...]:
+def views_to_drop(catalog: Catalog, keys: Iterable[RelationKey], *, cascade: bool) -> tuple[View, ...]:
     """The views that use dropped tables or views, and must be dropped with them.
 
     Raises `DependentObjectsError` without `cascade`.
@@ -220,12 +232,12 @@ def views_to_drop(catalog: Catalog, keys: Iterable[RelationKey], kind: str, *, c
         by_key = {view.key: view for view in dependent}
         used = next(key for key in dropped if any(view.uses_any((key,)) for view in dependent))
         details = [
-            f"view {shown(view.key)} depends on {'view' if key in catalog.views else 'table'} {shown(key)}"
+            f"view {shown(view.key)} depends on {described(Name.of(key), catalog)}"
             for view in dependent
             for key in (use.table for use in view.uses)
             if key in dropped or key in by_key
         ]
-        raise still_needed(f"{kind} {shown(used)}", details)
+        raise still_needed(described(Name.of(used), catalog), details)
     return dependent
 
 

@@ -289,6 +289,7 @@ class DropTable(Located):
     if_exists: bool
     cascade: bool
     position: int
+    is_materialized: bool = False
 
 
 class Truncate(Located):

@@ -76,6 +76,20 @@ class ExtensionStatement(Located):
     position: int
 
 
+class MaterializedStatement(Located):
+    """A statement about a materialized view. `mynode.sql.materialized` parses its text."""
+
+    text: str
+    position: int
+
+
+class QueryOfMaterialized(Located):
+    """The stored query of a materialized view, as REFRESH runs it. No SQL text has this tree."""
+
+    view: TableName
+    position: int
+
+
 class RoutineStatement(Located):
     """DO, CALL, or a statement about functions, procedures or triggers. `mynode.sql.routines` parses the text."""
 
@@ -328,6 +342,8 @@ Statement: TypeAlias = (
     | Reindex
     | RoutineStatement
     | ExtensionStatement
+    | MaterializedStatement
+    | QueryOfMaterialized
     | LockTable
     | AccessChange
 )

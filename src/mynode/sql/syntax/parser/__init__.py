@@ -20,7 +20,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
-from mynode.sql.syntax.parser.refused import AboutExtensions, AboutRoutines
+from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutRoutines
 from mynode.sql.syntax.parser.statements import parse_statement
 from mynode.sql.syntax.tokens import END
 
@@ -45,6 +45,8 @@ def parse(text: str) -> ast.Statement:
         return ast.RoutineStatement(text, 1)
     except AboutExtensions:
         return ast.ExtensionStatement(text, 1)
+    except AboutMaterialized:
+        return ast.MaterializedStatement(text, 1)
     except RecursionError:
         # This happens only if the caller's stack is deep already: MAX_NESTING is far below Python's limit.
         raise StatementTooComplexError("the statement is nested too deeply") from None

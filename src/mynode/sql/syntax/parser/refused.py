@@ -16,7 +16,6 @@ REFUSED: Final = {
     "CREATE CAST": ("user-defined casts are", _FUNCTION),
     "CREATE EVENT": ("event triggers are", "Run the statements in your migrations."),
     "CREATE RULE": ("rules are", "Use a view for queries, and change its underlying tables."),
-    "CREATE MATERIALIZED": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
     "CREATE FOREIGN": ("foreign tables are", "Copy the data with COPY."),
     "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
@@ -31,7 +30,6 @@ REFUSED: Final = {
     "CLUSTER": ("CLUSTER is", "Rows are always stored in the order of the primary key."),
     "IMPORT": ("IMPORT is", "Copy the data with COPY."),
     "LOAD": ("LOAD is", None),
-    "REFRESH": ("materialized views are", "Use CREATE TABLE ... AS, and fill the table again when needed."),
     "SECURITY": ("SECURITY is", None),
 }
 """For each statement: the missing feature (ending in "is" or "are"), and an alternative if there is one.
@@ -57,16 +55,22 @@ class AboutExtensions(Exception):
     """The same for an `ast.ExtensionStatement`."""
 
 
+class AboutMaterialized(Exception):
+    """The same for an `ast.MaterializedStatement`."""
+
+
 def refuse(cursor: Cursor, before: str = "") -> None:
     """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement.
 
-    Raises `AboutRoutines` or `AboutExtensions` if they begin a statement that one of these packages parses.
+    Raises `AboutRoutines` or the like if they begin a statement that another package parses.
     """
     words = f"{before} {cursor.token.value.upper()}".lstrip()
     if words in _OF_ROUTINES:
         raise AboutRoutines
     if words in ("CREATE EXTENSION", "CREATE TEXT"):
         raise AboutExtensions
+    if words in ("CREATE MATERIALIZED", "REFRESH"):
+        raise AboutMaterialized
     what, instead = REFUSED.get(words, (None, None))
     if what is not None:
         raise cursor.unsupported(what, instead)

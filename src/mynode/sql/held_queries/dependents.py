@@ -1,0 +1,111 @@
+"""Drops the materialized views and policies that have lost a table, a view or a column, or makes the statement fail.
+
+Types, functions and sequences are named in their texts, so `execution.dependents` takes care of those.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from mynode.base.errors import OperationRefusedError
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import FIRST_OID, Catalog
+from mynode.relation.schema import Table, View
+from mynode.sql import plan
+from mynode.sql.binding.dependencies import Definition, Name, described
+from mynode.sql.binding.names import TableNames, cascade_notices, shown, use_types
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.dependents import drop_definitions
+from mynode.sql.planning.views import bind_view
+from mynode.sql.schema.views import still_needed
+from mynode.sql.syntax import ast
+
+_DROPPING = (plan.DropTable, plan.DropView, plan.DropSchema, plan.DropSequence, plan.AlterTable, plan.ChangeTypes)
+
+
+def watched(execute: Execute, node: plan.Plan, statement: ast.Statement, tables: TableNames) -> Execute:
+    """The execution of a statement in a database whose tables hold queries."""
+    if isinstance(node, plan.Explain) and node.options.analyze:
+        node = node.plan
+    if isinstance(node, plan.DataPlan) or (isinstance(node, plan.CreateTableAs) and node.with_data):
+        empty = [table for table in tables.used.values() if not table.is_populated]
+        return _refusing(empty[0]) if empty else execute
+    if not isinstance(node, _DROPPING):
+        return execute
+    cascade, before = any(getattr(part, "cascade", False) for part in ast.walk(statement)), tables.catalog
+
+    def run(context: ExecutionContext) -> Execution:
+        completion = yield from execute(context)
+        dropped = drop_broken(context.transaction, before, cascade=cascade)
+        return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
+
+    return run
+
+
+def _refusing(table: Table) -> Execute:
+    def run(_: ExecutionContext) -> Execution:
+        raise OperationRefusedError(
+            f'materialized view "{table.name}" has not been populated',
+            hint="Use the REFRESH MATERIALIZED VIEW command.",
+        )
+
+    return run
+
+
+def drop_broken(transaction: Transaction, before: Catalog, *, cascade: bool) -> list[str]:
+    """Drop what has lost something since `before`, and its dependents. Returns their descriptions.
+
+    Raises `DependentObjectsError` without `cascade`, and `FeatureNotSupportedError` if a used column has another type.
+    """
+    now = Catalog.load(transaction)
+    broken = [
+        (definition, what)
+        for table in with_pauses(now.tables.values())
+        for policy, query in table.held_queries()
+        for definition in [Definition(table, policy, query.query)]
+        for what in _lost(definition, query, before, now)
+    ]
+    use_types(now)
+    if not broken:
+        return []
+    details = list(dict.fromkeys(f"{definition} depends on {what}" for definition, what in broken))
+    if not cascade:
+        raise still_needed(broken[0][1], details)
+    return drop_definitions(transaction, list(dict.fromkeys(each for each, _ in broken)), broken[0][1], details)
+
+
+def _lost(definition: Definition, query: View, before: Catalog, now: Catalog) -> Iterator[str]:
+    """The objects that the query needs and that are gone."""
+    for key in filter(before.has_relation, dict.fromkeys(use.table for use in query.uses)):
+        old, new = before.tables.get(key), now.tables.get(key)
+        if not now.has_relation(key):
+            yield described(Name.of(key), before)
+        elif old is not None and new is not None and (old.columns, old.primary_key) != (new.columns, new.primary_key):
+            yield from _lost_parts(definition, query, old, new, before)
+
+
+def _lost_parts(definition: Definition, query: View, old: Table, new: Table, before: Catalog) -> Iterator[str]:
+    types = {column.slot: column.type for column in new.columns}
+    changed = [column for column in old.columns if types.get(column.slot) != column.type]
+    lost_key = old.primary_key if new.primary_key is None else None
+    if not changed and lost_key is None:
+        return
+    bound = bind_view(query, before)
+    for column in (column for column in changed if (old.key, column.slot) in bound.columns):
+        if column.slot not in types:
+            yield f"column {column.name} of table {shown(old.key)}"
+        elif not _is_same_type(column.type.oid, types[column.slot].oid):
+            user = "by a view or rule" if definition.is_query else "in a policy definition"
+            raise FeatureNotSupportedError(
+                f"cannot alter type of a column used {user}", detail=f'{definition} depends on column "{column.name}"'
+            )
+    if lost_key is not None and FIRST_OID + old.id in bound.notes.keys:
+        yield f"constraint {lost_key.name} on table {shown(old.key)}"
+
+
+def _is_same_type(old: int, new: int) -> bool:
+    """ALTER TYPE changes the copies in columns, but keeps the oid."""
+    return old == new >= FIRST_OID
