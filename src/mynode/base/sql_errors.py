@@ -574,3 +574,7 @@ class TriggeredDataChangeError(SqlError):
     """A trigger or function has changed a row that the statement around it was about to change."""
 
     sqlstate = "27000"
+
+
+class CheckOptionViolationError(SqlError):
+    sqlstate = "44000"

@@ -109,6 +109,8 @@ class Catalog:
         defaults: the stored defaults of settings.
         routines: all functions and procedures, by id.
         additions: the extensions and text search objects.
+        has_row_security: whether any table has. Only then does a plan depend on who runs it.
+        present: in a query of the past, the newest catalog, whose policies also apply.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -123,6 +125,8 @@ class Catalog:
     defaults: Defaults = field(default_factory=dict)
     routines: Mapping[int, Routine] = field(default_factory=dict)
     additions: Additions = NO_ADDITIONS
+    has_row_security: bool = False
+    present: Catalog | None = None
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -193,6 +197,7 @@ class Catalog:
             defaults=decode_defaults(_records(source, DEFAULTS, DEFAULTS_END)),
             routines=_routines(source, database),
             additions=decode_additions(_record(source, additions_key(database))),
+            has_row_security=any(table.has_row_security for table in tables.values()),
         )
 
     def relations(self) -> Iterator[Table | View | Sequence]:

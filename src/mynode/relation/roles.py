@@ -121,6 +121,7 @@ class Role:
     valid_until: str | None = None
     member_of: tuple[Membership, ...] = ()
     defaults: tuple[OldDefaultGrants, ...] = ()
+    bypasses_policies: bool = False
 
 
 ALWAYS: Final = (
@@ -183,6 +184,15 @@ FIRST_IDENTITY: Final = Identity(SUPERUSER, SUPERUSER, SUPERUSER)
 _IDENTITY: Final[ContextVar[Identity]] = ContextVar("identity of the session", default=FIRST_IDENTITY)
 identity: Final = _IDENTITY.get
 """The identity with which the current statement runs."""
+
+
+ROW_SECURITY: Final[ContextVar[bool]] = ContextVar("row_security", default=True)
+"""False if a statement to which policies would apply must fail instead."""
+
+
+def viewer() -> tuple[Identity, bool]:
+    """Everything in the session that decides which policies a plan contains."""
+    return identity(), ROW_SECURITY.get()
 
 
 def use_identity(new: Identity) -> None:

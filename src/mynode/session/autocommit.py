@@ -109,16 +109,16 @@ class Autocommit:
     def read(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
         view = yield from open_view(OpenFreshView())
-        now = self._runner.now()
+        runner, now = self._runner, self._runner.now()
         if (when := as_of(parsed)) is not None:
             newest, view = view, view_as_of(view, when, now)
-            self._runner.check_past(request, parsed, view, newest)
+            runner = runner.for_past(request, parsed, view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
         may_write = when is None and not self._runner.data.state.settings.is_read_only
         if may_write and not self._runner.only_reads(request, parsed, transaction):
             yield from self.write(request, parsed)
         else:
-            yield from self._runner.stream(request, parsed, transaction, now)
+            yield from runner.stream(request, parsed, transaction, now)
 
     def write(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a statement that writes or locks until its changes are committed, or until it fails."""

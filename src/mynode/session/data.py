@@ -41,7 +41,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
 from mynode.relation.references import IS_REPLICA
-from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity, use_identity
+from mynode.relation.roles import FIRST_IDENTITY, ROW_SECURITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
@@ -213,6 +213,7 @@ class SessionData:
         use_interval_style(self.interval_style)
         use_styles(self.state.settings.styles)
         use_search_path(self.search_path)
+        ROW_SECURITY.set(self.state.settings.has_row_security)
         IS_REPLICA.set(self.state.settings.is_replica)
         usual, limits = self._others.allowance, self.state.settings.work_limits
         use_allowance(usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits))
@@ -223,6 +224,7 @@ class SessionData:
             self._variables.run(self.set_variables)
             self._variables_of = self.state
             self.meaning = (
+                self.state.settings.has_row_security,
                 self.identity,
                 self.time_zone,
                 self.interval_style,

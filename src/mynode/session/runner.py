@@ -7,6 +7,7 @@ commits. All of them use a `Runner` for the statement itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from copy import copy
 from dataclasses import replace
 from datetime import datetime
 from random import Random
@@ -49,6 +50,7 @@ from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock, command_of
+from mynode.sql.binding.late import policies
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.allowance import allowance
@@ -224,11 +226,19 @@ class Runner:
 
         return coordinator.run(run)
 
-    def check_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> None:
-        """A query of the past needs its privileges both then and now. Raises `InsufficientPrivilegeError`."""
-        if identity() is not FIRST_IDENTITY:
-            prepared = self._engine.prepare(parsed, self.transaction(past), request.parameters, request.parameter_types)
-            prepared.needs.check_still(self._engine.catalog(self.transaction(newest)))
+    def for_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> Runner:
+        """The runner for a query of the past. Privileges and policies hold both as they were and as they are.
+
+        Raises `InsufficientPrivilegeError`.
+        """
+        if identity() is FIRST_IDENTITY:
+            return self
+        runner, present = copy(self), self._engine.catalog(self.transaction(newest))
+        if present.has_row_security:
+            runner._engine = policies.PastEngine(self._engine, self.transaction(past), present)
+        prepared = runner._engine.prepare(parsed, self.transaction(past), request.parameters, request.parameter_types)
+        prepared.needs.check_still(present)
+        return runner
 
     def before_commit(self, transaction: Transaction) -> None:
         """Carry out the ON COMMIT of the session's temporary tables. The transaction is proposed next."""

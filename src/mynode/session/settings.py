@@ -270,6 +270,11 @@ class Settings:
         return self.changed.get(REPLICATION_ROLE) == "replica"
 
     @cached_property
+    def has_row_security(self) -> bool:
+        """See `relation.roles.ROW_SECURITY`."""
+        return self.changed.get("row_security") != "off"
+
+    @cached_property
     def is_tracing(self) -> bool:
         """Whether the session traces its statements."""
         return self.changed.get(TRACING) == "on"
@@ -479,7 +484,6 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "default_toast_compression": ("pglz", OneOf(("pglz", "lz4"))),
     "escape_string_warning": ("on", read_boolean),
     "lc_messages": ("C", any_text),
-    "row_security": ("on", read_boolean),
     "xmlbinary": ("base64", OneOf(("base64", "hex"))),
     "xmloption": ("content", OneOf(("content", "document"))),
 }
@@ -523,6 +527,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         for kind, value, symbol in (("", "0.3", "%"), ("word_", "0.6", "<%"), ("strict_word_", "0.5", "<<%"))
     },
     ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", any_text),
+    "row_security": Setting("on", "With off, a statement fails if policies would apply to it.", read_boolean),
     REPLICATION_ROLE: Setting(
         "origin", "With replica, foreign keys and ordinary triggers are off.", OneOf(("origin", "replica", "local"))
     ),

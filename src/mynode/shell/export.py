@@ -46,8 +46,9 @@ _SETTINGS: Final = (
     "intervalstyle = postgres",
     "extra_float_digits = 1",
     "statement_timeout = 0",
+    "row_security = off",
 )
-"""Stored defaults must not change the text of the schema, or end the export."""
+"""Stored defaults must not change the text of the schema, or end the export. Policies must not leave rows out."""
 
 _RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
@@ -123,6 +124,19 @@ _NEEDED: Final = """SELECT coalesce(adrelid, ev_class, nullif(conrelid, 0), cont
 _VIEW: Final = """SELECT concat('WITH (' || array_to_string(reloptions, ', ') || ') ', 'AS', pg_get_viewdef(oid))
     FROM pg_class WHERE oid = ?::oid"""
 _POPULATED: Final = "SELECT oid::text FROM pg_class WHERE relkind = 'm' AND relispopulated"
+_VIEW_DEFAULTS: Final = """SELECT adrelid::text, format('ALTER VIEW %s ALTER COLUMN %I SET DEFAULT %s',
+        adrelid::regclass,
+        attname, pg_get_expr(adbin, adrelid))
+    FROM pg_attrdef JOIN pg_attribute ON attrelid = adrelid AND attnum = adnum JOIN pg_class AS c ON c.oid = adrelid
+    WHERE relkind = 'v' ORDER BY 2"""
+_POLICIES: Final = """SELECT format('%I.%I', schemaname, tablename)::regclass::oid::text,
+        concat(format('CREATE POLICY %I ON %I.%I AS %s FOR %s TO ', policyname, schemaname, tablename, permissive, cmd),
+            (SELECT string_agg(quote_ident(role), ', ') FROM unnest(roles) AS role),
+            ' USING (' || qual || ')', ' WITH CHECK (' || with_check || ')')
+    FROM pg_policies ORDER BY 2"""
+_ROW_SECURITY: Final = """SELECT oid::text, format('ALTER TABLE %s %s ROW LEVEL SECURITY', oid::regclass, word)
+    FROM pg_class, (VALUES ('ENABLE'), ('FORCE')) AS words (word)
+    WHERE CASE word WHEN 'ENABLE' THEN relrowsecurity ELSE relforcerowsecurity END ORDER BY 2"""
 _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
         format('START %s INCREMENT %s MINVALUE %s MAXVALUE %s%s', seqstart, seqincrement, seqmin, seqmax,
             CASE WHEN seqcycle THEN ' CYCLE' END),
@@ -298,6 +312,8 @@ async def _read_schema(session: Session) -> _Schema:
         if routines := {row[0]: row[1] for row in await texts(_ROUTINES)}:
             before.append("SET check_function_bodies = off")  # A body can name tables that come later.
         triggers = [create for oid, create in await texts(_TRIGGERS) if oid in names]
+        last_queries = (_VIEW_DEFAULTS, _POLICIES, _ROW_SECURITY)
+        triggers += [create for query in last_queries for oid, create in await texts(query) if oid in names]
         needed: defaultdict[str, list[str]] = defaultdict(list)
         for oid, other in await texts(_NEEDED):
             needed[oid].append(other)

@@ -49,7 +49,7 @@ from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalog
-from mynode.relation.roles import FIRST_IDENTITY, identity
+from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
@@ -95,9 +95,11 @@ from mynode.values.types import JSON, TEXT, Row, SqlType, python_types
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
-_PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, tuple[tuple[int, SqlType], ...]]
+_PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, tuple[tuple[int, SqlType], ...], object]
 """The text, and everything else on which the plan depends."""
-_PreparedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, ValueTypes, tuple[str | None, ...]]
+_PreparedKey: TypeAlias = tuple[
+    str, SessionContext, DatabaseId, CatalogVersion, ValueTypes, tuple[str | None, ...], object
+]
 """Like `_PlannedKey`, plus the Python types of the parameter values."""
 
 _READ_ONLY: Final = (
@@ -195,7 +197,8 @@ class SqlEngine:
         """
         catalog = self.catalog(source)
         value_types = python_types(parameters)
-        key = (parsed.text, session_context(), catalog.database, catalog.version, value_types, declared)
+        who = catalog.has_row_security and viewer()
+        key = (parsed.text, session_context(), catalog.database, catalog.version, value_types, declared, who)
         prepared = self._prepared.get(key)
         if prepared is not None and prepared.assumptions.still_hold(source):
             if not prepared.needs.are_met:
@@ -251,7 +254,8 @@ class SqlEngine:
     def _plan(
         self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, source: ReadView | Transaction
     ) -> _Planned:
-        key = (parsed.text, session_context(), catalog.database, catalog.version, tuple(declared.items()))
+        who = catalog.has_row_security and viewer()
+        key = (parsed.text, session_context(), catalog.database, catalog.version, tuple(declared.items()), who)
         planned = self._planned.get(key)
         if planned is None or not planned.assumptions.still_hold(source):
             types = ParameterTypes(declared)

@@ -20,9 +20,11 @@ __all__ = [
     "inverted",
     "materialized",
     "partitions",
+    "policies",
     "ranges",
     "routines",
     "text_search",
+    "writable_views",
 ]
 
 if TYPE_CHECKING:
@@ -31,10 +33,14 @@ if TYPE_CHECKING:
     from mynode.sql.inverted import api as inverted
     from mynode.sql.materialized import api as materialized
     from mynode.sql.partitions import api as partitions
+    from mynode.sql.policies import api as policies
     from mynode.sql.ranges import api as ranges
     from mynode.sql.routines import door as routines
     from mynode.sql.text_search import api as text_search
+    from mynode.sql.writable_views import api as writable_views
 else:
+    policies = LateModule("mynode.sql.policies.api", "row-level security")
+    writable_views = LateModule("mynode.sql.writable_views.api", "changes through views")
     extensions = LateModule("mynode.sql.extensions.api", "extensions")
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")

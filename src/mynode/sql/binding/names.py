@@ -68,6 +68,8 @@ class TableNames:
     Attributes:
         may_name_ctid: if so, scans also return the keys of their rows.
         only_defines: the plan only tells what a stored query means. It never runs, so it needs no policies.
+        reader: in a view, the id of the role whose privileges and policies count; None for the current role.
+        in_policies: the tables whose policies are being bound.
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
@@ -80,8 +82,8 @@ class TableNames:
 
     __slots__ = (
         "_bound",
-        "_reader",
         "catalog",
+        "in_policies",
         "locked",
         "may_name_ctid",
         "named",
@@ -89,6 +91,7 @@ class TableNames:
         "notices",
         "only_defines",
         "path",
+        "reader",
         "used",
         "used_views",
     )
@@ -105,7 +108,8 @@ class TableNames:
         self.named: dict[str, Table | View | Sequence] = {}
         self.notices: list[Notice] = []
         self.needs: dict[tuple[int, str, int | None], Need] = {}
-        self._reader: int | None = None
+        self.reader: int | None = None
+        self.in_policies: tuple[RelationKey, ...] = ()
         self._bound: Mapping[str, ViewUse] = {}
 
     def in_view(self, view: View) -> TableNames:
@@ -114,13 +118,19 @@ class TableNames:
         """
         inner = TableNames(self.catalog, only_defines=self.only_defines)
         inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
-        inner.needs, inner._reader = self.needs, None if view.is_invoker else view.owner
+        inner.needs, inner.reader = self.needs, None if view.is_invoker else view.owner
+        inner.in_policies = self.in_policies
         inner._bound = {use.written: use for use in view.uses}
         return inner
 
+    @property
+    def may_have_policies(self) -> bool:
+        """Whether row-level security can apply to any table of the statement."""
+        return self.catalog.has_row_security and not self.only_defines
+
     def need(self, privilege: str, on: Object | UserType) -> None:
         """Note that the statement needs a privilege on an object, and USAGE on its schema."""
-        self.needs[id(on), privilege, self._reader] = Need(on, privilege, self._reader)
+        self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
         if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
 

@@ -120,8 +120,20 @@ def hide_unreadable_rows(error: SqlError, catalog: Catalog) -> None:
     tables = [table for table in catalog.tables.values() if table.name == error.subject.table]
     keys = [key for table in tables for key in table.foreign_keys if key.name == error.subject.constraint]
     tables += [catalog.tables[key.table] for key in keys]
-    if not all(has_privilege(catalog, current_role(catalog), table, SELECT) for table in tables):
+    if not all(reads_all(catalog, current_role(catalog), table) for table in tables):
         error.detail = None
+
+
+def reads_all(catalog: Catalog, role: Role, table: Table) -> bool:
+    """Whether the role may read every row of the table."""
+    return has_privilege(catalog, role, table, SELECT) and not is_restricted(catalog, role, table)
+
+
+def is_restricted(catalog: Catalog, role: Role, table: Table) -> bool:
+    """Whether the table's policies decide which rows the role can use."""
+    if not table.has_row_security or role.is_superuser or role.bypasses_policies:
+        return False
+    return table.forces_row_security or table.owner not in _reached(catalog, role)
 
 
 def current_role(catalog: Catalog, who: Identity | None = None) -> Role:

@@ -70,7 +70,7 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
         until = None if role.valid_until is None else datetime.fromisoformat(role.valid_until)
         yield (
             *(role.name, role.is_superuser, role.inherits, role.creates_roles, role.creates_databases, role.can_login),
-            *(role.is_superuser, -1, role.is_superuser, until, role.id),
+            *(role.is_superuser, -1, role.is_superuser or role.bypasses_policies, until, role.id),
             _config(objects, Scope(role.id, EVERY_DATABASE)),
         )
 
@@ -78,9 +78,9 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
 def _users(objects: CatalogObjects) -> Iterator[Row]:
     for role in _roles(objects):
         if role.can_login:
-            can_all = role.is_superuser
+            can_all, bypasses = role.is_superuser, role.is_superuser or role.bypasses_policies
             config = _config(objects, Scope(role.id, EVERY_DATABASE))
-            yield role.name, role.id, role.creates_databases, can_all, can_all, can_all, _HIDDEN, config
+            yield role.name, role.id, role.creates_databases, can_all, can_all, bypasses, _HIDDEN, config
 
 
 def _config(objects: CatalogObjects, scope: Scope) -> Value:

@@ -18,8 +18,8 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
-from mynode.sql.binding.late import partitions, routines
-from mynode.sql.binding.privileges import current_role, database_named
+from mynode.sql.binding.late import partitions, policies, routines
+from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -208,6 +208,8 @@ class CatalogFacts:
 
     def expression(self, text: str, table: int, *, pretty: bool) -> str | None:
         relation = self._objects.relations.get(table)
+        if text.startswith("{POLICY "):
+            return policies.expression(text, self._objects, pretty=pretty)
         if text == "DEFAULT" or text.startswith("FOR VALUES "):
             return self.about_partition("bound", table) or text
         if relation is not None:
@@ -216,6 +218,11 @@ class CatalogFacts:
             if check.condition == text:
                 return check_condition_text(check, domain, pretty=pretty)
         return None if table else stored_text(text, None, pretty=pretty)
+
+    def has_row_security(self, oid: int) -> bool:
+        relation, catalog = self._objects.relations.get(oid), self._objects.catalog
+        table = relation.of if relation is not None and relation.index is None else None
+        return isinstance(table, Table) and is_restricted(catalog, current_role(catalog), table)
 
     def about_partition(self, what: str, oid: int) -> str | None:
         return partitions.described(what, oid, self._objects) if self._objects.catalog.has_partitions else None

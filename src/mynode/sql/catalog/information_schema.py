@@ -10,6 +10,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType
+from mynode.sql.binding.late import writable_views
 from mynode.sql.catalog.definitions import check_condition_text, columns_in, default_of, stored_text, with_type
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
@@ -66,7 +67,11 @@ def _schemata(catalog: Catalog) -> Iterator[Row]:
 def _table_rows(catalog: Catalog) -> Iterator[Row]:
     for name in _listed(catalog):
         kind = "LOCAL TEMPORARY" if is_temporary(schema_of(name)) else "BASE TABLE"
-        yield (*_of(catalog, name), *(("VIEW", "NO") if name in catalog.views else (kind, "YES")), "NO")
+        yield (
+            *_of(catalog, name),
+            *(("VIEW", _yes(bool(_writable(catalog, name)))) if name in catalog.views else (kind, "YES")),
+            "NO",
+        )
 
 
 def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
@@ -77,7 +82,15 @@ def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _view_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted(catalog.views):
-        yield (*_of(catalog, name), view_definition(catalog.views[name], catalog), "NONE", *["NO"] * 5)
+        view, is_writable = catalog.views[name], bool(_writable(catalog, name))
+        triggers = map(view.has_instead_of, ("UPDATE", "DELETE", "INSERT"))
+        answers = map(_yes, (is_writable, is_writable, *triggers))
+        yield *_of(catalog, name), view_definition(view, catalog), view.check_option, *answers
+
+
+def _writable(catalog: Catalog, key: RelationKey) -> frozenset[str]:
+    """The columns of a view that can be written without triggers."""
+    return objects_of(catalog).kept(("writable", key), lambda: writable_views.writable_columns(key, catalog))
 
 
 def _columns(catalog: Catalog) -> Iterator[tuple[RelationKey, int, Column]]:
@@ -95,7 +108,13 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
         yield (
             *(*_of(catalog, key), column.name, number, default, _yes(not column.not_null)),
             *(*_type_columns(catalog, column.type), *_identity_columns(column)),
-            *("NEVER" if generation is None else "ALWAYS", generation, _yes(table is not None), str(number), "NO"),
+            *(
+                "NEVER" if generation is None else "ALWAYS",
+                generation,
+                _yes(table is not None or column.name in _writable(catalog, key)),
+                str(number),
+                "NO",
+            ),
             *(_NOTHING if column.domain is None else _of_type(catalog, column.domain.oid, column.domain.name)),
             *(_NOTHING if column.collation is None else (catalog.database_name, PG_CATALOG, column.collation)),
         )

@@ -20,7 +20,7 @@ from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
 from mynode.relation.roles import identity
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, partitions, routines
+from mynode.sql.binding.late import extensions, partitions, policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
@@ -158,6 +158,8 @@ def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
     for each in (filling, routines.FILLINGS.get(name) if objects.catalog.has_routines else None, added):
         if each is not None:
             yield from completed(name, each.columns, each.rows(objects))
+    if objects.catalog.holds_queries and (each := policies.FILLINGS.get(name)) is not None:
+        yield from completed(name, each.columns, each.rows(objects))
     if objects.catalog.has_partitions and (each := partitions.FILLINGS.get(name)) is not None:
         yield from completed(name, each.columns, each.rows(objects))
 

@@ -79,6 +79,12 @@ def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> st
     return f"{laid_out(printer.whole(bound.tree, [column.name for column in view.columns], is_visible=True))};"
 
 
+def condition_text(view: View, catalog: Catalog, *, pretty: bool = False) -> str:
+    """The WHERE of a view over one table, as `pg_get_expr` returns the condition of a policy."""
+    bound = bound_view(view, catalog)
+    return view.query if bound is None else laid_out(_QueryPrinter(view, bound, pretty=pretty).condition(bound.tree))
+
+
 class _QueryPrinter(ExpressionPrinter):
     """Prints a view's query.
 
@@ -102,11 +108,22 @@ class _QueryPrinter(ExpressionPrinter):
         self._aliases: dict[int, str] = {}
         self._in_sight: frozenset[str] = frozenset()
         self._columns: dict[PlanColumn, tuple[str, str]] = {}
+        self._bare: set[PlanColumn] = set()
+
+    def condition(self, query: ast.Query) -> str:
+        """The query's WHERE. Outside of sub-queries, columns have no table names."""
+        if not isinstance(query.body, ast.Select) or query.body.where is None:
+            return "true"
+        self._name_sources(query.body.sources)
+        self._bare = set(self._columns)
+        return self.piece(query.body.where).text
 
     def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
         bound = self.notes.bound(node)
         if isinstance(bound, ColumnValue | OuterValue) and bound.column in self._columns:
-            return ".".join(map(quote_identifier, self._columns[bound.column]))
+            names = self._columns[bound.column]
+            is_bare = isinstance(bound, ColumnValue) and bound.column in self._bare
+            return ".".join(map(quote_identifier, names[is_bare:]))
         if bound is not None and bound.type.fields:
             for part in walk(bound):
                 if isinstance(part, ColumnValue | OuterValue) and part.column in self._columns:

@@ -252,6 +252,9 @@ class _AccessChange:
         for on in objects:
             pause_if_due()
             changed = replace(on, grants=_without(on.grants, ids))
+            if isinstance(changed, Table):
+                left = [replace(each, roles=tuple(sorted(set(each.roles) - ids))) for each in changed.policies]
+                changed = replace(changed, policies=tuple(each for each in left if each.roles))
             if isinstance(changed, Schema | Database):
                 defaults = [each._replace(grants=_without(each.grants, ids)) for each in changed.default_grants]
                 kept = tuple(

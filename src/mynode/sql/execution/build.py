@@ -59,7 +59,7 @@ from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, look
 from mynode.sql.execution.kept_filter import Lookup, kept_filter
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.recursion import recursive
-from mynode.sql.execution.row_checks import row_check
+from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.shared import shared
 from mynode.sql.execution.sort import SortPass, sorted_rows
@@ -217,24 +217,26 @@ class Builder:
     def _row_by_row(self, node: plan.ChangePlan) -> Execute:
         """A change during which routines run, which can read and write the same table between two rows."""
         self.uses_routines = True
-        update = node.on_conflict.update if isinstance(node, plan.Insert) and node.on_conflict else None
         execute = routines.change(
             node,
             self.tables.get(node.table.key),
             self._found(node.input) if isinstance(node, plan.Insert) else self._changed(node),
             self._foreign_keys(node.foreign_keys),
             self._returning(node),
-            None if update is None else self._per_row(update.values, update.columns),
+            self._upsert(node),
+            self._guards(node),
         )
         return _looking_back(node, execute)
 
     def _routed(self, node: plan.ChangePlan) -> Execute:
         """A change of a partitioned table."""
         self.uses_routines |= any(rows.table.triggers for rows in self.tables.values())
-        update = node.on_conflict.update if isinstance(node, plan.Insert) and node.on_conflict else None
         source = self._source(node) if isinstance(node, plan.Insert) else self._changed(node)
-        new_rows = None if update is None else self._per_row(update.values, update.columns)
-        return _looking_back(node, partitions.change(node, self._partitioned, source, self._returning(node), new_rows))
+        new_rows = self._upsert(node)
+        return _looking_back(
+            node,
+            partitions.change(node, self._partitioned, source, self._returning(node), new_rows, self._guards(node)),
+        )
 
     def _step(self, node: plan.Select | plan.ChangePlan) -> Step:
         return id(node), self._statement(node)
@@ -243,8 +245,7 @@ class Builder:
         target, source, returning = self._target(node), self._source(node), self._returning(node)
         if node.on_conflict is None:
             return _looking_back(node, changes.insert(target, source, returning))
-        update = node.on_conflict.update
-        new_rows = None if update is None else self._per_row(update.values, update.columns)
+        new_rows = self._upsert(node)
         return _looking_back(node, insert_or(target, source, node.on_conflict.constraints, new_rows, returning))
 
     def insert_all(self, node: plan.Plan) -> Callable[[Sequence[Row]], Execute] | None:
@@ -258,6 +259,11 @@ class Builder:
             ):
                 if any(foreign_key.table == node.table.key for foreign_key in node.table.foreign_keys):
                     return None
+                is_plain = node.table.partitioning is None
+                if not all(
+                    is_plain and each.moment is plan.Moment.INSERTED and not each.values.query for each in node.guards
+                ):
+                    return None
                 target, compute = self._target(node), Compiler().row_for_each(values)
                 if node.table.partitioning is not None:
                     return partitions.insert_all(node, self._partitioned, compute)
@@ -267,9 +273,26 @@ class Builder:
         return None
 
     def _returning(self, node: plan.Insert | plan.Update | plan.Delete) -> Returning | None:
+        guard = self._guards(node, plan.Moment.WRITTEN).get(plan.Moment.WRITTEN)
         if node.returning is None:
-            return None
-        return Returning(self._per_row(node.returning.values, node.input.columns), node.returning.columns)
+            return guard and Returning(lambda rows, context: list(guard(rows, context)[:0]), ())
+        return Returning(
+            _after(guard, self._per_row(node.returning.values, node.input.columns)), node.returning.columns
+        )
+
+    def _upsert(self, node: plan.ChangePlan) -> PerRow | None:
+        """Computes the rows of ON CONFLICT DO UPDATE."""
+        update = node.on_conflict.update if isinstance(node, plan.Insert) and node.on_conflict else None
+        guard = self._guards(node, plan.Moment.CONFLICTING).get(plan.Moment.CONFLICTING)
+        return None if update is None else _after(guard, self._per_row(update.values, update.columns))
+
+    def _guards(self, node: plan.ChangePlan, *moments: plan.Moment) -> dict[plan.Moment, RowCheck]:
+        """The guards for these moments; by default, those of new rows."""
+        return {
+            guard.moment: _passing(self._per_row(guard.values, guard.columns))
+            for guard in (() if isinstance(node, plan.Delete) else node.guards)
+            if guard.moment in (moments or (plan.Moment.INSERTED, plan.Moment.UPDATED))
+        }
 
     def _per_row(self, per_row: plan.PerRow, columns: Sequence[PlanColumn]) -> PerRow:
         if per_row.query is not None:
@@ -277,7 +300,14 @@ class Builder:
         return Compiler(columns).rows(per_row.condition, per_row.values)
 
     def _target(self, node: plan.Insert | plan.Update) -> changes.Target:
-        return self.target(node.rules, node.foreign_keys)
+        target = self.target(node.rules, node.foreign_keys)
+        if not node.guards:
+            return target
+        guards = self._guards(node)
+        inserted, updated = (
+            row_check(node.rules, guards.get(each)) for each in (plan.Moment.INSERTED, plan.Moment.UPDATED)
+        )
+        return replace(target, check=inserted if isinstance(node, plan.Insert) else updated, check_upsert=updated)
 
     def target(self, rules: plan.RowRules, foreign_keys: plan.ForeignKeys | None) -> changes.Target:
         """One of the plan's tables, ready to be written under these rules."""
@@ -665,6 +695,7 @@ def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execut
     per_row = [] if node.returning is None else [node.returning.values]
     if isinstance(node, plan.Insert) and node.on_conflict is not None and node.on_conflict.update is not None:
         per_row.append(node.on_conflict.update.values)
+    per_row += [] if isinstance(node, plan.Delete) else [guard.values for guard in node.guards]
     if all(each.query is None for each in per_row):
         return execute
 
@@ -673,6 +704,18 @@ def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execut
         return execute(context)
 
     return run
+
+
+def _passing(compute: PerRow) -> RowCheck:
+    def check(rows: Sequence[Row], context: ExecutionContext) -> Sequence[Row]:
+        compute(rows, context)
+        return rows
+
+    return check
+
+
+def _after(guard: RowCheck | None, compute: PerRow) -> PerRow:
+    return compute if guard is None else lambda rows, context: compute(guard(rows, context), context)
 
 
 def _fires_triggers(node: plan.ChangePlan) -> bool:

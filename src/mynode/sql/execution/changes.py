@@ -34,11 +34,13 @@ class Target(Frozen):
     Attributes:
         check: completes and checks new rows.
         foreign_keys: the foreign keys that the statement must check, if any.
+        check_upsert: replaces `check` for the rows of ON CONFLICT DO UPDATE, if their policies differ.
     """
 
     rows: TableRows
     check: RowCheck
     foreign_keys: ForeignKeys | None
+    check_upsert: RowCheck | None = None
 
 
 def finish(consequences: Consequences | None, returned: KeptBatches) -> Iterator[list[Row]]:

@@ -60,7 +60,7 @@ def insert_or(
                     transaction.notes.need(present, FOR_NO_KEY_UPDATE)
                     transaction.get(present)
                     old = rows.read_again(transaction, present)
-                    for new in check(update([(*old, *row)], context), context):
+                    for new in (target.check_upsert or check)(update([(*old, *row)], context), context):
                         key = replace_row(rows, transaction, present, new)
                         touched.add(present)
                         touched.add(key)

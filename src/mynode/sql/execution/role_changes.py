@@ -188,7 +188,10 @@ class _RoleChange:
 
     def _with_options(self, role: Role, options: Iterable[ast.RoleOption]) -> Role:
         given: dict[str, Any] = dict(options)
-        for option, word in (("is_superuser", "SUPERUSER"), ("creates_databases", "CREATEDB")):
+        if given.get("bypasses_policies"):
+            self._context.require_upgrade("roles with BYPASSRLS")
+        guarded = {"is_superuser": "SUPERUSER", "creates_databases": "CREATEDB", "bypasses_policies": "BYPASSRLS"}
+        for option, word in guarded.items():
             is_changed = given.get(option, getattr(role, option)) != getattr(role, option)
             if is_changed and not (self.me.is_superuser or getattr(self.me, option)):
                 raise InsufficientPrivilegeError(
@@ -285,5 +288,9 @@ def _uses(catalog: Catalog, role: Role) -> Iterator[str]:
         for each in catalog.additions.all()
         if each.owner == role.id
     )
+    for table in catalog.tables.values():
+        yield from (
+            f"target of policy {each.name} on table {table.name}" for each in table.policies if role.id in each.roles
+        )
     for schema in catalog.schemas.values():
         yield from (f"owner of type {type_.name}" for type_ in schema.types if type_.owner == role.id)

@@ -23,9 +23,10 @@ Raises `NotNullViolationError`, `CheckViolationError`, or the error of an expres
 """
 
 
-def row_check(rules: plan.RowRules) -> RowCheck:
-    """The function that completes and checks new rows of a table."""
-    check = _constraint_check(rules)
+def row_check(rules: plan.RowRules, guard: RowCheck | None = None) -> RowCheck:
+    """The function that completes and checks new rows of a table. `guard` comes before the constraints."""
+    constraints = _constraint_check(rules)
+    check: RowCheck = constraints if guard is None else lambda rows, context: constraints(guard(rows, context), context)
     if not rules.generated:
         return check
     complete = completed(rules)

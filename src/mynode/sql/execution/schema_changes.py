@@ -38,7 +38,7 @@ from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Sequence, UserType, View
+from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Sequence, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.alter_table import alter_table
@@ -102,7 +102,7 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
         case plan.Move():
             parts = node.after
         case plan.AlterTable(alteration=plan.Alteration() as after):
-            parts = (*after.table.checks, *after.table.foreign_keys, *after.indexes)
+            parts = (*after.table.checks, *after.table.foreign_keys, *after.indexes, after.table)
     yield from (f"the type {type_}" for type_ in _types_in(node) if is_late_type(type_) or range_within(type_))
     for each in parts:
         match each:
@@ -120,6 +120,10 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
                 yield "a partitioned table"
             case View(options=(_, *_)):
                 yield "a view with options"
+            case View(columns=columns) if any(column.default for column in columns):
+                yield "a default of a view's column"
+            case Table(has_row_security=True) | Table(forces_row_security=True):
+                yield "row-level security"
 
 
 def change_catalog(node: plan.CatalogChange) -> Execute:

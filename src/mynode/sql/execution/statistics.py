@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.base.pausing import with_pauses
-from mynode.relation.roles import OWNERSHIP, SELECT
+from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table
 from mynode.relation.statistics.gathering import analyze
 from mynode.relation.statistics.records import Distribution, Summary, statistics_of
 from mynode.relation.statistics.sampling import changes_of, sample_of
 from mynode.sql import plan
 from mynode.sql.binding.late import partitions
-from mynode.sql.binding.privileges import current_role, has_privilege
+from mynode.sql.binding.privileges import current_role, has_privilege, reads_all
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion, Notice
 from mynode.values.reals import to_real
@@ -68,7 +68,7 @@ def value_rows(context: ExecutionContext) -> Iterator[Row]:
     role = current_role(catalog)
     for table in with_pauses(catalog.tables.values()):
         statistics = statistics_of(context.transaction, table.id)
-        if statistics is not None and has_privilege(catalog, role, table, SELECT):
+        if statistics is not None and reads_all(catalog, role, table) and catalog.present is None:
             for column in with_pauses(table.columns):
                 if (found := statistics.column(column)) is not None:
                     described = _described(column, found.values, statistics.summary.rows)

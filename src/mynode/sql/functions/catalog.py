@@ -86,6 +86,9 @@ class CatalogFacts(Protocol):
     def name_of(self, kind: SqlType, oid: int) -> str | None:
         """The name of an object, as a value of `regclass` or a similar type shows it."""
 
+    def has_row_security(self, oid: int) -> bool:
+        """Whether the policies of a table apply to the current role."""
+
     def about_partition(self, what: str, oid: int) -> str | None:
         """The `key`, the `bound` or the `constraint` of a table as SQL."""
 
@@ -177,6 +180,10 @@ def _constraint(context: CatalogContext, oid: int, pretty: bool = False) -> str 
 
 def _index(context: CatalogContext, oid: int, column: int = 0, pretty: bool = False) -> str | None:
     return context.facts().index_definition(oid, column, pretty=pretty)
+
+
+def _has_row_security(context: CatalogContext, table: int | str) -> bool:
+    return context.facts().has_row_security(relation_named(context, table) if isinstance(table, str) else table)
 
 
 def _view(context: CatalogContext, view: int | str, pretty: bool | int = False) -> str | None:
@@ -372,6 +379,7 @@ CATALOG: Final = (
         for view in (OID, TEXT)
         for more in ((), (BOOLEAN,), (INTEGER,))
     ),
+    *(_asking("row_security_active", (table,), BOOLEAN, _has_row_security) for table in (OID, TEXT)),
     _asking("pg_get_serial_sequence", (TEXT, TEXT), TEXT, _sequence),
     *(_asking("obj_description", (OID, *more), TEXT, _comment) for more in ((), (TEXT,))),
     _asking("col_description", (OID, INTEGER), TEXT, _column_comment),

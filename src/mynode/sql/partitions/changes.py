@@ -7,7 +7,7 @@ of these two events. Foreign keys that refer to a table above both partitions se
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, cached_property, partial
 from typing import TYPE_CHECKING
@@ -34,7 +34,7 @@ from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
-from mynode.sql.execution.row_checks import failing_row
+from mynode.sql.execution.row_checks import RowCheck, failing_row
 from mynode.sql.functions.function import Function
 from mynode.sql.partitions.inheritance import counterpart, inherited_trigger, origin
 from mynode.sql.partitions.tree import Node, converter, ordinals_in, read_definition
@@ -99,6 +99,7 @@ class _Leaves:
 
     def __init__(self, root: Node, catalog: Catalog, *, only_inserts: bool) -> None:
         self.root = root
+        self.guards: Mapping[plan.Moment, RowCheck] = {}
         self.of = cache(partial(_Leaf, root=root, catalog=catalog, only_inserts=only_inserts))
 
     @cached_property
@@ -223,6 +224,10 @@ class _Change:
             )
         return self._writer(node), own
 
+    def _guard(self, moment: plan.Moment, leaf: _Leaf, row: Row) -> None:
+        if (guard := self._leaves.guards.get(moment)) is not None:
+            guard([leaf.to_root(row)], self._context)
+
     def _done(self, event: str, old: Row | None, new: Row | None, key: bytes) -> Row:
         if event in self._statements:
             self._statements[event].after(old, new)
@@ -233,6 +238,7 @@ class _Change:
         row = writer.proposed(own)
         if row is None:
             return None
+        self._guard(plan.Moment.INSERTED, writer.leaf, row)
         present = None if conflicts is None else conflicts.finder(writer.leaf)(self._context.transaction, row)
         if conflicts is not None and present is not None:
             return conflicts.update and self._upsert(writer, present, row, conflicts.update)
@@ -292,6 +298,7 @@ class _Change:
         if not stays:
             return self._move(writer, key, old, leaf.to_root(new))
         new = writer.checked(new)
+        self._guard(plan.Moment.UPDATED, leaf, new)
         new_key = writer.replace(key, old, new)
         if is_upsert:
             self._touched.update((key, new_key))
@@ -305,6 +312,7 @@ class _Change:
             if source.consequences is not None:
                 source.consequences.deleted(leaf.rows.table.id, old)
             return None
+        self._guard(plan.Moment.UPDATED, target.leaf, row)
         new, new_key = target.leaf.to_root(row), target.insert(row)
         if source.consequences is not None:
             above = {node.table.key for node in target.leaf.node.ancestors()}
@@ -327,13 +335,19 @@ class _Conflicts:
 
 
 def change(
-    node: plan.ChangePlan, catalog: Catalog, source: Batches, returning: Returning | None, on_conflict: PerRow | None
+    node: plan.ChangePlan,
+    catalog: Catalog,
+    source: Batches,
+    returning: Returning | None,
+    on_conflict: PerRow | None,
+    guards: Mapping[plan.Moment, RowCheck],
 ) -> Execute:
     """The function that executes the change. `on_conflict` computes DO UPDATE."""
     event, width = type(node).__name__.upper(), len(node.table.columns)
     clause = node.on_conflict if isinstance(node, plan.Insert) else None
     setting = node if isinstance(node, plan.Update) else None if clause is None else clause.update
     leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=event == "INSERT" and setting is None)
+    leaves.guards = guards
     conflicts = None if clause is None else _Conflicts(clause.written, leaves.root, on_conflict)
 
     def written(running: _Change, rows: Sequence[Row], records: Iterable[bytes | None]) -> Iterator[Row]:
@@ -383,7 +397,7 @@ def change(
 def insert_all(node: plan.Insert, catalog: Catalog, compute: RowsFunction) -> Callable[[Sequence[Row]], Execute]:
     """See `Builder.insert_all`. `compute` makes the table's rows from rows of parameters."""
     execute = change(
-        node, catalog, lambda context: (compute(each, context) for each in context.kept[insert_all]), None, None
+        node, catalog, lambda context: (compute(each, context) for each in context.kept[insert_all]), None, None, {}
     )
 
     def run(rows: Sequence[Row], context: ExecutionContext) -> Execution:

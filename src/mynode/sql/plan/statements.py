@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum
 from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
@@ -62,6 +63,23 @@ class RowRules(Frozen):
     checks: tuple[CheckRule, ...]
 
 
+class Moment(Enum):
+    """The rows that a `Guard` sees."""
+
+    INSERTED = "new rows, after their triggers and before their constraints"
+    UPDATED = "the same for changed rows"
+    CONFLICTING = "existing rows, before any expression of ON CONFLICT DO UPDATE"
+    WRITTEN = "rows that were inserted or updated"
+
+
+class Guard(Frozen):
+    """Policies or a CHECK OPTION: values over the table's `columns` that raise an error for a forbidden row."""
+
+    moment: Moment
+    columns: tuple[PlanColumn, ...]
+    values: PerRow
+
+
 class CascadedTable(Frozen):
     """A table whose rows may change by a foreign key's action, such as ON DELETE CASCADE.
 
@@ -116,6 +134,7 @@ class Insert(Frozen):
     on_conflict: OnConflict | None
     foreign_keys: ForeignKeys | None
     returning: Returning | None
+    guards: tuple[Guard, ...] = ()
 
 
 class Update(Frozen):
@@ -136,6 +155,7 @@ class Update(Frozen):
     foreign_keys: ForeignKeys | None
     returning: Returning | None
     assigned: tuple[int, ...] = ()
+    guards: tuple[Guard, ...] = ()
 
 
 class Delete(Frozen):

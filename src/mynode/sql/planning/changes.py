@@ -9,7 +9,6 @@ UPDATE t SET a = a + 1 WHERE b = 2      Update(t)
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 
 from mynode.base.frozen import Frozen
@@ -22,29 +21,28 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     WrongObjectTypeError,
 )
-from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.domains import with_attribute_rules
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import policies, routines, writable_views
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.parts import PartBinder
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
-from mynode.sql.binding.subqueries import per_row, value_rows, with_subqueries
+from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.catalog.objects import FIRST_ID
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, is_nullable
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_nullable
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
+from mynode.sql.planning.targets import Target
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import TEXT
@@ -81,9 +79,18 @@ class _ChangedRows(Frozen):
 class ChangePlanner:
     """Plans one INSERT, UPDATE or DELETE."""
 
-    __slots__ = ("_ids", "_parameters", "_queries", "_tables")
+    __slots__ = ("_ids", "_in_merge", "_parameters", "_queries", "_tables")
 
-    def __init__(self, tables: TableNames, parameters: ParameterTypes, ids: ColumnIds, queries: QueryPlanner) -> None:
+    def __init__(
+        self,
+        tables: TableNames,
+        parameters: ParameterTypes,
+        ids: ColumnIds,
+        queries: QueryPlanner,
+        *,
+        in_merge: bool = False,
+    ) -> None:
+        self._in_merge = in_merge
         self._tables = tables
         self._parameters = parameters
         self._ids = ids
@@ -92,50 +99,65 @@ class ChangePlanner:
     def change(self, statement: ast.Insert | ast.Update | ast.Delete) -> plan.Insert | plan.Update | plan.Delete:
         """The plan of the statement. Raises an `SqlError` if the statement is invalid."""
         self._queries = self._queries.after_with(statement.common_tables)
-        match statement:
+        target = self._target(statement)
+        match statement := target.translated(statement, self._queries):
             case ast.Insert():
-                return self._insert(statement)
+                return self._insert(statement, target)
             case ast.Update():
-                return self._update(statement)
+                return self._update(statement, target)
             case ast.Delete():
-                return self._delete(statement)
+                return self._delete(statement, target)
 
-    def _changed_table(self, statement: ast.Insert | ast.Update | ast.Delete) -> Table:
-        """The table that the statement changes. For a view with triggers, a table without an id stands in."""
+    def _target(self, statement: ast.Change) -> Target:
         view = self._tables.view(statement.table.table)
-        if view is not None and view.triggers:
-            return routines.table_for_view(view, statement)
-        table = self._tables.find_stored(statement.table.table)
+        table = view.as_table if view else self._tables.find_stored(statement.table.table)
+        if self._in_merge and (view or table.query):
+            raise FeatureNotSupportedError(f'cannot execute MERGE on relation "{table.name}"')
+        if view is not None:
+            return writable_views.target_of(view, statement, self._tables, self._ids)
         if table.query is not None:
             raise WrongObjectTypeError(f'cannot change materialized view "{table.name}"')
-        return table
+        return Target(table, statement.table, self._tables)
+
+    def _guards(self, statement: ast.Insert | ast.Update, target: Target) -> tuple[plan.Guard, ...]:
+        if not self._tables.may_have_policies:
+            return target.guards()
+        return *policies.guards(statement, target.table, target.tables, self._ids), *target.guards()
 
     # --- INSERT -------------------------------------------------------------------------------------------------------
 
-    def _insert(self, statement: ast.Insert) -> plan.Insert:
-        table = self._changed_table(statement)
-        self._tables.need(INSERT, table)
+    def _insert(self, statement: ast.Insert, target: Target) -> plan.Insert:
+        table = target.table
+        target.need(INSERT)
         clause = statement.on_conflict
         if clause is not None and clause.update is not None:
-            self._tables.need(UPDATE, table)
+            target.need(UPDATE)
         if statement.returning or (clause is not None and (clause.columns or clause.constraint)):
-            self._tables.need(SELECT, table)
+            target.need(SELECT)
         name = statement.table.alias or table.name
         columns = self._ids.of_table(table, name)
         keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
-        scope = Scope((_source(statement.table, table, columns, *keys),))
-        returning = self._returning(statement.returning, scope, (*columns, *keys))
-        rows = self._inserted_rows(table, columns, statement)
+        source, computed = target.source(columns, *keys)
+        returning = self._returning(statement.returning, Scope((source,)), (*columns, *keys), computed)
+        rows = self._inserted_rows(target.with_defaults, columns, statement)
         if keys:  # The key is known when the row has found its partition.
             rows = plan.Project(rows, (*map(ColumnValue, columns), Constant(None, TEXT)), (*columns, *keys))
-        on_conflict = None if statement.on_conflict is None else self._on_conflict(table, name, statement.on_conflict)
+        on_conflict = None if statement.on_conflict is None else self._on_conflict(target, statement.on_conflict)
         foreign_keys = references.of_insert(table, self._tables, self._ids)
         if statement.on_conflict is not None and statement.on_conflict.update is not None:
             targets = _assigned_names(statement.on_conflict.update.assignments)
-            assigned = [table.ordinal_of(target.name) for target in targets]
+            assigned = [table.ordinal_of(each.name) for each in targets]
             ordinals = _with_generated(table, [ordinal for ordinal in assigned if ordinal is not None])
             foreign_keys = references.of_update(table, ordinals, self._tables, self._ids) or foreign_keys
-        return plan.Insert(table, rows, row_rules(table, self._ids), on_conflict, foreign_keys, returning)
+        return plan.Insert(
+            table,
+            rows,
+            row_rules(table, self._ids),
+            on_conflict,
+            foreign_keys,
+            returning,
+            self._guards(statement, target),
+        )
 
     def _inserted_rows(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
         source = statement.source
@@ -223,13 +245,15 @@ class ChangePlanner:
             raise assignment_mismatch(column.name, column.type, value.type, position)
         return coerced
 
-    def _on_conflict(self, table: Table, name: str, clause: ast.OnConflict) -> plan.OnConflict:
+    def _on_conflict(self, target: Target, clause: ast.OnConflict) -> plan.OnConflict:
+        table, name = target.with_defaults, target.name
         names = arbiters(table, clause)
         if clause.update is None:
             return plan.OnConflict(names, None, clause)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
+        (own, computed), (proposed, more) = target.source(present), target.source(excluded)
         scope = side_by_side(
-            Scope((Source(name, present),)), Scope((Source("excluded", excluded),)), clause.update.position
+            Scope((Source(name, own.columns),)), Scope((Source("excluded", proposed.columns),)), clause.update.position
         )
         binder = self._queries.binder(scope, "ON CONFLICT DO UPDATE")
         new_values = self._assignments(table, clause.update.assignments, binder, list(map(ColumnValue, present)))
@@ -238,27 +262,21 @@ class ChangePlanner:
         pending = binder.take_pending()
         condition = None if where is None else (binder.condition(where, "WHERE"), binder.take_pending())
         columns = (*present, *excluded)
+        if condition is None:
+            pending = _with_needed([*computed, *more], values, pending)
+        else:
+            needed = _with_needed([*computed, *more], (*values, condition[0]), [*pending, *condition[1]])
+            condition = condition[0], [each for each in needed if each not in pending]
         new_rows = per_row(columns, condition, (values, pending), self._ids)
         return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)), clause)
 
     # --- UPDATE and DELETE --------------------------------------------------------------------------------------------
 
-    def _target(self, statement: ast.Update | ast.Delete, privilege: str) -> Table:
-        """The table that a statement changes. Using a column other than as an assignment target counts as
-        reading it.
-        """
-        table = self._changed_table(statement)
-        self._tables.need(privilege, table)
-        if statement.where is not None or statement.returning or _reads_columns(statement):
-            self._tables.need(SELECT, table)
-        return table
-
-    def _update(self, statement: ast.Update) -> plan.Update:
-        table = self._target(statement, UPDATE)
-        changed = self._changed_rows(table, statement.table, statement.sources, statement.where)
+    def _update(self, statement: ast.Update, target: Target) -> plan.Update:
+        table, changed = target.table, self._changed_rows(statement, target, UPDATE)
         binder = self._queries.binder(changed.scope, "UPDATE")
         new_values = self._assignments(
-            table, statement.assignments, binder, list(map(ColumnValue, changed.scan.columns))
+            target.with_defaults, statement.assignments, binder, list(map(ColumnValue, changed.scan.columns))
         )
         name = statement.table.alias or table.name
         new_columns = self._ids.of_table(table, name)
@@ -267,10 +285,9 @@ class ChangePlanner:
         values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(old_columns))
         rows = with_subqueries(changed.node, binder.take_pending())
         new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
-        scope = side_by_side(
-            Scope((_source(statement.table, table, new_columns, passed[0]),)), changed.sources, statement.position
-        )
-        returning = self._returning(statement.returning, scope, new_rows.columns)
+        source, computed = target.source(new_columns, passed[0])
+        scope = side_by_side(Scope((source,)), changed.sources, statement.position)
+        returning = self._returning(statement.returning, scope, new_rows.columns, computed)
         key_columns = table.primary_key.columns if table.primary_key else ()
         assigned = _with_generated(table, new_values.keys())
         moves = any(ordinal in assigned for ordinal in key_columns)
@@ -284,6 +301,7 @@ class ChangePlanner:
             foreign_keys,
             returning,
             tuple(new_values),
+            self._guards(statement, target),
         )
 
     def _assignments(
@@ -336,34 +354,38 @@ class ChangePlanner:
         new = partial(binder.assigned, value, column_name=name.name)
         return with_attribute_rules(parts.changed(before, column.type, assignment.subscripts, new))
 
-    def _delete(self, statement: ast.Delete) -> plan.Delete:
-        table = self._target(statement, DELETE)
-        changed = self._changed_rows(table, statement.table, statement.sources, statement.where)
-        node = changed.node
-        if changed.repeats:
-            passed = (*changed.scan.columns, *changed.source_columns(statement.returning))
+    def _delete(self, statement: ast.Delete, target: Target) -> plan.Delete:
+        table, changed = target.table, self._changed_rows(statement, target, DELETE)
+        node, passed = changed.node, (*changed.scan.columns, *changed.source_columns(statement.returning))
+        if changed.repeats or target.is_view:
             node = plan.Project(node, tuple(map(ColumnValue, passed)), passed)
-        returning = self._returning(statement.returning, changed.scope, node.columns)
+        scope, computed = changed.scope, list[Pending]()
+        if target.is_view:
+            source, computed = target.source(changed.scan.table_columns, changed.scan.key)
+            scope = side_by_side(Scope((source,)), changed.sources, statement.position)
+        returning = self._returning(statement.returning, scope, node.columns, computed)
         foreign_keys = references.of_delete(table, self._tables, self._ids)
         return plan.Delete(table, node, changed.repeats, foreign_keys, returning)
 
-    def _changed_rows(
-        self,
-        table: Table,
-        named: ast.NamedTable,
-        sources: Sequence[ast.TableReference],
-        where: ast.Expression | None,
-    ) -> _ChangedRows:
-        name = named.alias or table.name
+    def _changed_rows(self, statement: ast.Update | ast.Delete, target: Target, privilege: str) -> _ChangedRows:
+        """Using a column other than as an assignment target counts as reading it."""
+        table, name, named = target.table, target.name, statement.table
+        sources, where = statement.sources, statement.where
+        target.need(privilege)
+        if where is not None or statement.returning or _reads_columns(statement):
+            target.need(SELECT)
         columns = self._ids.of_table(table, name)
         scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False))
         node = (
-            named_rows(scan, named.table)
+            named_rows(scan, target.table_name)
             if table.id != NO_ID
-            else routines.rows_of_view(scan, self._tables, self._queries)
+            else routines.rows_of_view(scan, target.tables, QueryPlanner(target.tables, self._parameters, self._ids))
         )
-        source = _source(named, table, columns, scan.key)
-        scope, others = Scope((source if table.id == NO_ID else replace(source, row_key=scan.key),)), Scope()
+        if self._tables.may_have_policies:
+            commands = ("SELECT",) if self._in_merge else policies.commands_of(statement)
+            node = policies.visible(node, scan, commands, target.tables, self._ids)
+        node, source = target.rows(node, scan)
+        scope, others = Scope((source,)), Scope()
         if sources:
             rows = self._queries.rows(sources)
             others = rows.scope
@@ -371,12 +393,14 @@ class ChangePlanner:
             node = plan.Join(plan.JoinKind.INNER, node, rows.node, None)
         if where is not None:
             node = self._queries.filtered(node, scope, where)
+        if self._in_merge and self._tables.may_have_policies:
+            node = policies.merged(node, scan, statement, target.tables, self._ids)
         return _ChangedRows(node, scan, scope, others)
 
     # --- RETURNING ----------------------------------------------------------------------------------------------------
 
     def _returning(
-        self, items: Sequence[ast.SelectItem], scope: Scope, row: Sequence[PlanColumn]
+        self, items: Sequence[ast.SelectItem], scope: Scope, row: Sequence[PlanColumn], computed: Sequence[Pending]
     ) -> plan.Returning | None:
         """RETURNING, if there is one. `row` contains the columns of the changed rows."""
         if not items:
@@ -388,7 +412,15 @@ class ChangePlanner:
             self._ids.column(output.name, value.type, nullable=is_nullable(value), declared=output.declared)
             for output, value in zip(outputs, values, strict=True)
         )
-        return plan.Returning(per_row(row, None, (values, binder.take_pending()), self._ids), columns)
+        pending = _with_needed(computed, values, binder.take_pending())
+        return plan.Returning(per_row(row, None, (values, pending), self._ids), columns)
+
+
+def _with_needed(computed: Sequence[Pending], values: Sequence[Expression], own: Sequence[Pending]) -> list[Pending]:
+    """The sub-queries of the values, after the computed columns of a view that any of them uses."""
+    if not computed:
+        return list(own)
+    return parted([*computed, *own], columns_of(values) | {each.column for each in own})[0]
 
 
 def _reads_columns(statement: ast.Update | ast.Delete) -> bool:
@@ -417,16 +449,6 @@ def _assigned_names(assignments: Sequence[ast.Assignment | ast.RowAssignment]) -
                 yield column
             case ast.RowAssignment(columns):
                 yield from columns
-
-
-def _source(
-    named: ast.NamedTable, table: Table, columns: tuple[PlanColumn, ...], key: PlanColumn | None = None
-) -> Source:
-    """The changed table as a source for expressions."""
-    source = Source(table.name, columns, oid=table.id and FIRST_ID + table.id, marker=table.partitioning and key)
-    if named.alias is not None:
-        return replace(source, name=named.alias)
-    return replace(source, qualified=qualified(table.schema, table.name))
 
 
 def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:

@@ -32,7 +32,7 @@ from mynode.relation.roles import SELECT
 from mynode.relation.schema import ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.privileges import access_of
@@ -261,7 +261,12 @@ class FromPlanner:
             full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
         row = () if bound is None else _current_row(scan.table_columns, columns, reference)
         source = Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, marker=marker, row=row)
-        return Rows(named_rows(scan, reference.table), Scope((source,)))
+        node = named_rows(scan, reference.table)
+        if self._tables.may_have_policies:
+            node = policies.visible(
+                node, scan, ("SELECT", "UPDATE") if locking else ("SELECT",), self._tables, self._ids
+            )
+        return Rows(node, Scope((source,)))
 
     def _query(self, query: plan.QueryNode, is_view: bool, name: str, reference: ast.NamedTable) -> Rows:
         """A view or a common table. Another view knows its columns as they were when that view was created."""
@@ -330,6 +335,7 @@ class FromPlanner:
         node, (source, *others) = rows.node, rows.scope.sources
         if (
             others
+            or source.oid
             or isinstance(node, plan.Scan | plan.CatalogRows)
             or not all(column.nullable for column in source.columns)
         ):

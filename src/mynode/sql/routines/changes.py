@@ -8,7 +8,7 @@ error. As in PostgreSQL, `SET id = id + 1` can therefore collide with the next r
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -34,11 +34,17 @@ from mynode.values.types import Row
 class _Writer:
     """Writes single rows of one table, with their triggers."""
 
-    __slots__ = ("_check", "_consequences", "_context", "_row_ids", "_rows")
+    __slots__ = ("_check", "_check_changed", "_consequences", "_context", "_row_ids", "_rows")
 
     def __init__(
-        self, rows: TableRows, check: RowCheck, consequences: Consequences | None, context: ExecutionContext
+        self,
+        rows: TableRows,
+        check: RowCheck,
+        consequences: Consequences | None,
+        context: ExecutionContext,
+        check_changed: RowCheck | None = None,
     ) -> None:
+        self._check_changed = check_changed or check
         self._rows = rows
         self._check = check
         self._consequences = consequences
@@ -76,7 +82,7 @@ class _Writer:
         row = firing.before(old, new)
         if row is None:
             return None
-        row = row if new is None else self.checked(row)
+        row = row if new is None else self._check_changed([row], self._context)[0]
         self._unchanged(key, record, new)
         if new is None:
             rows.remove(transaction, key)
@@ -106,11 +112,15 @@ def change(
     foreign_keys: ForeignKeys | None,
     returning: Returning | None,
     on_conflict: PerRow | None,
+    guards: Mapping[plan.Moment, RowCheck],
 ) -> Execute:
     """The function that executes the change. `rows` is None for a view; `on_conflict` computes DO UPDATE."""
     event = type(node).__name__.upper()
     assigned = node.assigned if isinstance(node, plan.Update) else ()
-    check = (lambda given, _: given) if isinstance(node, plan.Delete) else row_check(node.rules)
+    check, check_changed = (
+        (lambda given, _: given) if isinstance(node, plan.Delete) else row_check(node.rules, guards.get(moment))
+        for moment in (plan.Moment.INSERTED, plan.Moment.UPDATED)
+    )
 
     def run(context: ExecutionContext) -> Execution:
         found: Spool[Row] = Spool(context.memory)
@@ -124,9 +134,11 @@ def change(
         if rows is None:
             written = _instead(node, found, Firing(node.table, event, assigned, context))
         elif isinstance(node, plan.Insert):
-            written = _inserted(node, found, rows, _Writer(rows, check, consequences, context), on_conflict, context)
+            written = _inserted(
+                node, found, rows, _Writer(rows, check, consequences, context, check_changed), on_conflict, context
+            )
         else:
-            written = _changed(node, found, _Writer(rows, check, consequences, context), context)
+            written = _changed(node, found, _Writer(rows, check, consequences, context, check_changed), context)
         count, returned = 0, KeptBatches()
         for row in written:
             count += 1

@@ -19,4 +19,3 @@ from mynode.sql.routines.statements import plan_statement as plan_statement
 from mynode.sql.routines.triggers import Firing as Firing
 from mynode.sql.routines.triggers import truncate as truncate
 from mynode.sql.routines.views import rows_of_view as rows_of_view
-from mynode.sql.routines.views import table_for_view as table_for_view

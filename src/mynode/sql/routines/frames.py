@@ -31,6 +31,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.index_build import IndexTooBigError
+from mynode.relation.roles import viewer
 from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
@@ -305,8 +306,9 @@ class Frame:
         self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]
     ) -> tuple[PreparedStatement, tuple[SqlType, ...]]:
         """The plan of a statement for variables of these types, and the types of its columns."""
-        plans = _plans(self.context.unrecorded_catalog())
-        key = self._key(sql, types), *[(name, slot, types[slot]) for name, slot in tables.items()]
+        catalog = self.context.unrecorded_catalog()
+        plans, who = _plans(catalog), catalog.has_row_security and viewer()
+        key = self._key(sql, types), who, *[(name, slot, types[slot]) for name, slot in tables.items()]
         planned: tuple[PreparedStatement, tuple[SqlType, ...]] | None = plans.get(key)
         if planned is None or not planned[0].assumptions.still_hold(self.context.transaction):
             parsed = changed(sql.parsed, ast=_Expansion(sql, types, tables).of(sql.parsed.ast))

@@ -16,9 +16,10 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.late import partitions
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.names import TableNames, find_column
+from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.moving import move_table
-from mynode.sql.schema.views import with_options
+from mynode.sql.schema.views import checked, with_options
 from mynode.sql.syntax import ast
 
 
@@ -26,7 +27,9 @@ def as_alter_relation(statement: ast.AlterTable, tables: TableNames) -> ast.Alte
     """The same statement for a view or an index, if the ALTER TABLE names one and has an action for it."""
     name = statement.table
     match statement.alterations:
-        case [ast.RenameTable() | ast.RenameColumn() | ast.SetSchema() as action] if tables.view(name):
+        case [ast.RenameTable() | ast.RenameColumn() | ast.SetSchema() | ast.SetDefault() as action] if tables.view(
+            name
+        ):
             return ast.AlterRelation("view", name, statement.if_exists, action, statement.position)
         case [ast.RenameTable() as action] if tables.index(name) or tables.primary_key(name):
             return ast.AlterRelation("index", name, statement.if_exists, action, statement.position)
@@ -53,12 +56,22 @@ def alter_relation(statement: ast.AlterRelation, tables: TableNames) -> plan.Mov
         case View(), ast.RenameColumn():
             return plan.Move(tag, (found,), (_with_column_name(found, action),))
         case View(), ast.SetViewOptions():
-            return plan.Move(tag, (found,), (with_options(found, action.options),))
+            return plan.Move(tag, (found,), (checked(with_options(found, action.options), tables.catalog),))
+        case View(), ast.SetDefault():
+            return plan.Move(tag, (found,), (_with_default(found, action),))
         case Table(), ast.AttachPartition():
             partitions.check_index_attachment(found, name.name, action, tables)
         case Table(), ast.RenameTable():
             return plan.Move(tag, (found,), (_with_index_name(found, name.name, action.new_name, tables),))
     return plan.Move(tag, (), ())
+
+
+def _with_default(view: View, action: ast.SetDefault) -> View:
+    table, columns = view.as_table, list(view.columns)
+    ordinal = find_column(table, action.column.name, action.column.position)
+    text = action.default and (with_stored_default(table.columns[ordinal], action.default).default or "NULL")
+    columns[ordinal] = replace(columns[ordinal], default=text)
+    return replace(view, columns=tuple(columns))
 
 
 def _with_column_name(view: View, action: ast.RenameColumn) -> View:

@@ -217,6 +217,10 @@ class _Alteration:
                 self._validate(action.constraint)
             case ast.SetColumnOption():
                 self._ordinal(action.column)
+            case ast.SetRowSecurity(is_force=True):
+                self._table = replace(self._table, forces_row_security=action.is_on)
+            case ast.SetRowSecurity():
+                self._table = replace(self._table, has_row_security=action.is_on)
             case ast.DropConstraint():
                 self._drop_constraint(action)
             case ast.RenameColumn():

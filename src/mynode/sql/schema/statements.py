@@ -15,7 +15,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, inverted, materialized, partitions, routines
+from mynode.sql.binding.late import extensions, inverted, materialized, partitions, policies, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -84,6 +84,8 @@ class Planner:
                 return routines.plan_statement(text, self._tables, self._parameters)
             case ast.ExtensionStatement(text):
                 return extensions.plan_statement(text)
+            case ast.PolicyStatement(text):
+                return policies.plan_statement(text)
             case ast.MaterializedStatement(text):
                 return materialized.plan_statement(text)
             case ast.QueryOfMaterialized(name):
@@ -162,7 +164,10 @@ class Planner:
                 return self._change(statement, self._queries())
             case ast.Merge():
                 queries = self._queries().after_with(statement.common_tables)
-                merges = tuple(self._change(change, queries) for change in statement.changes)
+                merges = tuple(
+                    ChangePlanner(self._tables, self._parameters, self._ids, queries, in_merge=True).change(change)
+                    for change in statement.changes
+                )
                 check_repeatable(merges, statement.position)
                 return plan.Merge(self._tables.find(statement.table.table), merges)
             case ast.WithChanges():

@@ -32,6 +32,7 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table, View, ViewColumn, ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import Name, described
+from mynode.sql.binding.late import writable_views
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -79,7 +80,14 @@ def create_view(statement: ast.CreateView, tables: TableNames) -> plan.CreateVie
         _check_replacement(replaced.columns, view.columns, position)
         kept = (replace(new, default=old.default) for old, new in zip(replaced.columns, view.columns, strict=False))
         view = replace(view, columns=(*kept, *view.columns[len(replaced.columns) :]))
-    return plan.CreateView(view, replaced)
+    return plan.CreateView(checked(view, tables.catalog), replaced)
+
+
+def checked(view: View, catalog: Catalog) -> View:
+    """The view. Raises `FeatureNotSupportedError` if it has a CHECK OPTION, but cannot be written."""
+    if view.check_option != "NONE":
+        writable_views.check_option_allowed(view, catalog)
+    return view
 
 
 def define_view(statement: ast.CreateView, schema: str, catalog: Catalog) -> View:

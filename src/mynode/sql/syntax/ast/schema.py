@@ -316,6 +316,14 @@ class CreateTableAs(Located):
     on_commit: OnCommit | None = None
 
 
+class SetRowSecurity(Located):
+    """`{ENABLE | DISABLE | FORCE | NO FORCE} ROW LEVEL SECURITY`. `is_force` tells the last two from the first two."""
+
+    is_force: bool
+    is_on: bool
+    position: int
+
+
 class AddColumn(Located):
     """`ADD [COLUMN] [IF NOT EXISTS] column`, with the constraints in its definition."""
 
@@ -515,6 +523,7 @@ TableAlteration: TypeAlias = (
     | AlterConstraint
     | ValidateConstraint
     | SetColumnOption
+    | SetRowSecurity
     | DropConstraint
     | RenameColumn
     | RenameConstraint
@@ -605,7 +614,7 @@ class DropIndex(Located):
     position: int
 
 
-ViewOptions: TypeAlias = tuple[tuple[str, bool | None], ...]
+ViewOptions: TypeAlias = tuple[tuple[str, bool | str | None], ...]
 """The names and values of options. The value is None in RESET."""
 
 
@@ -638,7 +647,7 @@ class AlterRelation(Located):
     kind: str
     name: TableName
     if_exists: bool
-    action: RenameTable | RenameColumn | SetSchema | SetViewOptions | AttachPartition | None
+    action: RenameTable | RenameColumn | SetSchema | SetViewOptions | SetDefault | AttachPartition | None
     position: int
 
 

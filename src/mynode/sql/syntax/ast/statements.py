@@ -83,6 +83,13 @@ class MaterializedStatement(Located):
     position: int
 
 
+class PolicyStatement(Located):
+    """A statement about a policy. `mynode.sql.policies` parses its text."""
+
+    text: str
+    position: int
+
+
 class QueryOfMaterialized(Located):
     """The stored query of a materialized view, as REFRESH runs it. No SQL text has this tree."""
 
@@ -343,6 +350,7 @@ Statement: TypeAlias = (
     | RoutineStatement
     | ExtensionStatement
     | MaterializedStatement
+    | PolicyStatement
     | QueryOfMaterialized
     | LockTable
     | AccessChange

@@ -20,7 +20,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
-from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutRoutines
+from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutPolicies, AboutRoutines
 from mynode.sql.syntax.parser.statements import parse_statement
 from mynode.sql.syntax.tokens import END
 
@@ -47,6 +47,8 @@ def parse(text: str) -> ast.Statement:
         return ast.ExtensionStatement(text, 1)
     except AboutMaterialized:
         return ast.MaterializedStatement(text, 1)
+    except AboutPolicies:
+        return ast.PolicyStatement(text, 1)
     except RecursionError:
         # This happens only if the caller's stack is deep already: MAX_NESTING is far below Python's limit.
         raise StatementTooComplexError("the statement is nested too deeply") from None

@@ -116,6 +116,11 @@ def _parse_alter_other(
     kind = cursor.advance().value.upper()
     if_exists = cursor.accept_words("IF", "EXISTS")
     name = parse_table(cursor)
+    if kind == "VIEW" and cursor.accept("ALTER"):
+        cursor.accept("COLUMN")
+        if not isinstance(action := _parse_alter_column(cursor, position), ast.SetDefault):
+            raise SqlSyntaxError("ALTER VIEW can change only the default of a column", position=position)
+        return ast.AlterRelation("view", name, if_exists, action, position)
     if kind != "DATABASE" and cursor.symbol in ("RENAME", "SET", "RESET"):
         return ast.AlterRelation(kind.lower(), name, if_exists, _parse_relation_action(cursor, kind), position)
     if kind == "DATABASE" and cursor.symbol in ("SET", "RESET") and name.schema is None:
@@ -206,6 +211,12 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
             return [ast.AlterConstraint(parse_column(cursor), *parse_constraint_modes(cursor), position)]
         cursor.accept("COLUMN")
         return [_parse_alter_column(cursor, position)]
+    if cursor.token.value in ("enable", "disable", "force", "no") and cursor.following.value in ("row", "force"):
+        is_on = not cursor.accept("NO")
+        word = cursor.expect_word("FORCE", *("ENABLE", "DISABLE") * is_on)
+        for each in ("ROW", "LEVEL", "SECURITY"):
+            cursor.expect_word(each)
+        return [ast.SetRowSecurity(word == "FORCE", is_on and word != "DISABLE", position)]
     if cursor.token.value in ("inherit", "no"):
         raise cursor.unsupported(*REFUSED["INHERITS"])
     if cursor.token.value in _LATER_ACTIONS:

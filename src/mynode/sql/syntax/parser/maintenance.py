@@ -8,7 +8,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
-from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutRoutines
+from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutPolicies, AboutRoutines
 from mynode.sql.syntax.tokens import END, STRING
 
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
@@ -30,6 +30,8 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
         raise AboutExtensions
     if cursor.token.value == "materialized":
         raise AboutMaterialized
+    if cursor.token.value == "policy":
+        raise AboutPolicies
     if kind is None:
         raise cursor.unsupported(f"COMMENT ON {cursor.token.text.upper()} is")
     cursor.advance()

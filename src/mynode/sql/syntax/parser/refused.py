@@ -21,7 +21,6 @@ REFUSED: Final = {
     "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
     "CREATE STATISTICS": ("statistics are", "The planner estimates row counts automatically."),
     "CREATE TABLESPACE": ("tablespaces are", "Each node keeps all its data in one directory."),
-    "CREATE POLICY": ("policies are", "Use a view WITH (security_barrier)."),
     "INHERITS": (
         "table inheritance is",
         "Use PARTITION BY, or give each table all its columns.",
@@ -59,6 +58,10 @@ class AboutMaterialized(Exception):
     """The same for an `ast.MaterializedStatement`."""
 
 
+class AboutPolicies(Exception):
+    """The same for an `ast.PolicyStatement`."""
+
+
 def refuse(cursor: Cursor, before: str = "") -> None:
     """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement.
 
@@ -71,6 +74,8 @@ def refuse(cursor: Cursor, before: str = "") -> None:
         raise AboutExtensions
     if words in ("CREATE MATERIALIZED", "REFRESH"):
         raise AboutMaterialized
+    if words == "CREATE POLICY":
+        raise AboutPolicies
     what, instead = REFUSED.get(words, (None, None))
     if what is not None:
         raise cursor.unsupported(what, instead)

@@ -18,8 +18,9 @@ _SWITCHES: Final = {
     "createrole": "creates_roles",
     "inherit": "inherits",
     "login": "can_login",
+    "bypassrls": "bypasses_policies",
 }
-_WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication", "bypassrls", "nobypassrls"})
+_WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication"})
 _PLURALS: Final = {"tables": "TABLE", "sequences": "SEQUENCE", "schemas": "SCHEMA", "databases": "DATABASE"}
 _KINDS: Final = frozenset(_PLURALS.values())
 _ROUTINES: Final = ("function", "procedure", "routine")

@@ -12,7 +12,7 @@ from mynode.sql.syntax.parser.queries import parse_query
 from mynode.values.text import parse_text
 from mynode.values.types import BOOLEAN
 
-_OPTIONS: Final = ("security_barrier", "security_invoker")
+_OPTIONS: Final = ("security_barrier", "security_invoker", "check_option")
 
 
 def parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast.CreateView:
@@ -25,18 +25,19 @@ def parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast
     with cursor.without_parameters():
         query = parse_query(cursor)
     text = cursor.text_since(start)
-    if cursor.symbol == "WITH":
-        raise cursor.unsupported("WITH CHECK OPTION is")
+    if cursor.accept("WITH"):
+        level = "CASCADED" if cursor.symbol == "CHECK" else cursor.expect_word("LOCAL", "CASCADED")
+        cursor.expect("CHECK")
+        cursor.expect_word("OPTION")
+        options = (*(each for each in options if each[0] != "check_option"), ("check_option", level.lower()))
     return ast.CreateView(view, or_replace, columns, query, text, position, options)
 
 
 def parse_view_options(cursor: Cursor, *, with_values: bool) -> ast.ViewOptions:
     """`(name [= value], ...)`. Raises `InvalidParameterValueError`."""
-    options: dict[str, bool | None] = {}
+    options: dict[str, bool | str | None] = {}
     cursor.expect("(")
     while not options or cursor.accept(","):
-        if cursor.token.value == "check_option":
-            raise cursor.unsupported("WITH CHECK OPTION is")
         name = cursor.word("an option")
         if name.value not in _OPTIONS:
             raise InvalidParameterValueError(f'unrecognized parameter "{name.value}"', position=name.position)
@@ -44,9 +45,21 @@ def parse_view_options(cursor: Cursor, *, with_values: bool) -> ast.ViewOptions:
             raise InvalidParameterValueError(
                 f'parameter "{name.value}" specified more than once', position=name.position
             )
+        if with_values and name.value == "check_option":
+            options[name.value] = _parse_level(cursor)
+            continue
         options[name.value] = (not cursor.accept("=") or _parse_truth(cursor, name.value)) if with_values else None
     cursor.expect(")")
     return tuple(options.items())
+
+
+def _parse_level(cursor: Cursor) -> str:
+    level = cursor.advance().value.lower() if cursor.accept("=") else "true"
+    if level not in ("local", "cascaded"):
+        raise InvalidParameterValueError(
+            f'invalid value for enum option "check_option": {level}', detail='Valid values are "local" and "cascaded".'
+        )
+    return level
 
 
 def _parse_truth(cursor: Cursor, option: str) -> bool:

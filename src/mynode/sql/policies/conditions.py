@@ -1,0 +1,165 @@
+"""Puts the conditions of policies into a plan. A row must pass one permissive policy, and every restrictive one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidObjectDefinitionError
+from mynode.relation.catalog import Catalog
+from mynode.relation.roles import EVERYBODY, ROW_SECURITY, reached, role_with
+from mynode.relation.schema import NO_ID, Table, View
+from mynode.sql import plan
+from mynode.sql.binding.dependencies import Kind, names_in
+from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.privileges import current_role, denied, is_restricted
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
+from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, Or, PlanColumn, conjunction
+from mynode.sql.planning.stored_selects import binding, select_of
+from mynode.sql.syntax import ast
+from mynode.values.types import BOOLEAN, Value
+
+
+class _Policies:
+    """The policies of a table for the reader of `tables`, over one row. `pending` collects their sub-queries."""
+
+    def __init__(self, table: Table, row: Sequence[PlanColumn], tables: TableNames, ids: ColumnIds) -> None:
+        self._table, self._row, self._tables, self._ids = table, row, tables, ids
+        self.pending: list[Pending] = []
+
+    def conditions(self, command: str, *, of_new: bool = False) -> Iterator[tuple[str | None, Expression]]:
+        """All that must hold, each with the name of its policy if that is restrictive."""
+        table, present = self._table, self._tables.catalog.present
+        if table.id != NO_ID:
+            yield from self._of(table, self._tables.catalog, command, of_new=of_new)
+        if present is not None:
+            today = next((each for each in present.tables.values() if each.id == table.id), None)
+            if (today := today or present.tables.get(table.key)) is not None:
+                yield from self._of(today, present, command, of_new=of_new)
+
+    def _of(
+        self, table: Table, catalog: Catalog, command: str, *, of_new: bool
+    ) -> Iterator[tuple[str | None, Expression]]:
+        if not table.has_row_security:
+            return
+        reader = self._tables.reader
+        role = current_role(catalog) if reader is None else role_with(catalog.roles, reader)
+        if role is None:
+            raise denied(table, "r")
+        if not is_restricted(catalog, role, table):
+            return
+        if not ROW_SECURITY.get():
+            raise InsufficientPrivilegeError(
+                f'query would be affected by row-level security policy for table "{table.name}"'
+            )
+        roles = {EVERYBODY, *reached(catalog.roles, role)}
+        chosen = [
+            (policy, condition)
+            for policy in table.policies
+            if policy.command in ("ALL", command) and not roles.isdisjoint(policy.roles)
+            if (condition := (policy.check if of_new else None) or policy.using) is not None
+        ]
+        is_today = catalog is not self._tables.catalog
+        permissive = [self._bound(each, is_today=is_today) for policy, each in chosen if policy.is_permissive]
+        if not permissive:
+            yield None, Constant(False, BOOLEAN)
+            return
+        yield None, permissive[0] if len(permissive) == 1 else Or(tuple(permissive))
+        for policy, condition in chosen:
+            if not policy.is_permissive:
+                yield policy.name, self._bound(condition, is_today=is_today)
+
+    def _bound(self, condition: View, *, is_today: bool) -> Expression:
+        table, (select, named) = self._table, select_of(condition)
+        if select.where is None:
+            return Constant(True, BOOLEAN)
+        has_query = any(isinstance(node, ast.Query) for node in ast.walk(select.where))
+        if has_query and table.key in self._tables.in_policies:
+            raise InvalidObjectDefinitionError(f'infinite recursion detected in policy for relation "{table.name}"')
+        reads_more = any(isinstance(node, ast.NamedTable) for node in ast.walk(select.where))
+        if is_today and (reads_more or any(name.kind is Kind.FUNCTION for name in names_in(condition.query))):
+            raise InsufficientPrivilegeError(
+                f'table "{table.name}" cannot be read AS OF SYSTEM TIME under its row-level security policies',
+                detail="A policy reads tables or calls functions, which could have allowed more in the past.",
+            )
+        inner = self._tables.in_view(condition)
+        inner.reader, inner.in_policies = self._tables.reader, (*self._tables.in_policies, table.key)
+        with binding(named, table, self._row, inner, self._ids) as binder:
+            bound = binder.condition(select.where, "POLICY")
+        self.pending += binder.take_pending()
+        return bound
+
+    def required(self, command: str, *, of_new: bool, what: str = "new row", kind: str = "") -> list[Expression]:
+        """Values that raise an error unless the conditions hold."""
+        return [
+            _required(
+                condition, f'{what} violates row-level security policy{named}{kind} for table "{self._table.name}"'
+            )
+            for name, condition in self.conditions(command, of_new=of_new)
+            for named in ["" if name is None else f' "{name}"']
+        ]
+
+
+def _required(condition: Expression, message: str) -> Expression:
+    def require(_: object, holds: Value) -> bool:
+        if holds is not True:
+            raise InsufficientPrivilegeError(message)
+        return True
+
+    return Call(Function("policy", (BOOLEAN,), BOOLEAN, require, strict=False, takes_context=True), (condition,))
+
+
+def _filtered(node: plan.QueryNode, conditions: Sequence[Expression], pending: Sequence[Pending]) -> plan.QueryNode:
+    condition = conjunction(tuple(conditions))
+    if condition is None:
+        return node
+    rows = plan.Filter(with_subqueries(node, pending), condition)
+    return plan.Barrier(plan.Project(rows, tuple(map(ColumnValue, node.columns)), node.columns) if pending else rows)
+
+
+def visible(
+    node: plan.QueryNode, scan: plan.Scan, commands: Sequence[str], tables: TableNames, ids: ColumnIds
+) -> plan.QueryNode:
+    """The scanned rows that the policies of all these commands allow. Nothing above can see the others."""
+    policies = _Policies(scan.table, scan.table_columns, tables, ids)
+    conditions = [condition for command in commands for _, condition in policies.conditions(command)]
+    return _filtered(node, list(dict.fromkeys(conditions)), policies.pending)
+
+
+def merged(
+    node: plan.QueryNode, scan: plan.Scan, statement: ast.Change, tables: TableNames, ids: ColumnIds
+) -> plan.QueryNode:
+    """The rows of a MERGE's action. A visible row that the action may not change is an error."""
+    policies = _Policies(scan.table, scan.table_columns, tables, ids)
+    checks = policies.required(commands_of(statement)[0], of_new=False, what="target row", kind=" (USING expression)")
+    return _filtered(plan.Barrier(node), checks, policies.pending) if checks else node
+
+
+def commands_of(statement: ast.Change) -> tuple[str, ...]:
+    """The statement's own command, and SELECT if it reads columns."""
+    parts: tuple[object, ...] = (statement.returning,)
+    if isinstance(statement, ast.Insert):
+        clause = statement.on_conflict
+        reads = clause is not None and bool(clause.columns or clause.constraint)
+    else:
+        reads, parts = False, (*parts, statement.where, getattr(statement, "assignments", ()), statement.sources)
+    reads |= any(isinstance(node, ast.ColumnReference | ast.WholeRow | ast.Star) for node in ast.walk(parts))
+    return type(statement).__name__.upper(), *("SELECT",) * reads
+
+
+def guards(statement: ast.Insert | ast.Update, table: Table, tables: TableNames, ids: ColumnIds) -> list[plan.Guard]:
+    """The checks of new rows, and of the existing row in ON CONFLICT DO UPDATE."""
+    own, *read = commands_of(statement)
+    moments = [(plan.Moment.INSERTED if own == "INSERT" else plan.Moment.UPDATED, own)]
+    if isinstance(statement, ast.Insert) and statement.on_conflict and statement.on_conflict.update:
+        moments += [(plan.Moment.CONFLICTING, "UPDATE"), (plan.Moment.UPDATED, "UPDATE")]
+    found: list[plan.Guard] = []
+    for moment, command in moments:
+        row, is_new = ids.of_table(table, table.name), moment is not plan.Moment.CONFLICTING
+        policies, kind = _Policies(table, row, tables, ids), "" if is_new else " (USING expression)"
+        checks = policies.required(command, of_new=is_new, kind=kind)
+        checks += policies.required("SELECT", of_new=False, kind=kind) if read else ()
+        if checks:
+            found.append(plan.Guard(moment, row, per_row(row, None, (checks, policies.pending), ids)))
+    return found

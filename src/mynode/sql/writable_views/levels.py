@@ -1,0 +1,100 @@
+"""Decides whether a view is simple: each of its rows is one row of the table or view below it."""
+
+from __future__ import annotations
+
+from mynode.base.frozen import Frozen
+from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, WindowingError
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import RelationKey
+from mynode.relation.schema import Table, View
+from mynode.sql.binding.aggregate_calls import names_aggregate
+from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.catalog.view_definition import bound_view
+from mynode.sql.plan.expressions import ColumnValue
+from mynode.sql.planning.stored_selects import binding
+from mynode.sql.syntax import ast
+
+_NOT_SINGLE = "that do not select from a single table or view"
+
+
+class Level(Frozen):
+    """A simple view.
+
+    Attributes:
+        below: the table that it selects from; a table without an id stands in for a view.
+        ordinals: for each of its columns, the ordinal below; None if it is computed.
+    """
+
+    view: View
+    named: ast.NamedTable
+    items: tuple[ast.Expression, ...]
+    where: ast.Expression | None
+    below: Table
+    ordinals: tuple[int | None, ...]
+
+
+def level_of(view: View, catalog: Catalog) -> Level | str:
+    """The view as a level, or the reason why it is not simple."""
+    found = _level(view, catalog)
+    return f"Views {found} are not automatically updatable." if isinstance(found, str) else found
+
+
+def _level(view: View, catalog: Catalog) -> Level | str:
+    bound = bound_view(view, catalog)
+    if bound is None:
+        return _NOT_SINGLE
+    query, select = bound.tree, bound.tree.body
+    if not isinstance(select, ast.Select):
+        return "containing UNION, INTERSECT, or EXCEPT" if isinstance(select, ast.SetOperation) else _NOT_SINGLE
+    sorted_by = (node for node in ast.walk(query.order_by) if isinstance(node, ast.FunctionCall))
+    for what, is_there in (
+        ("DISTINCT", select.distinct or select.distinct_on),
+        ("GROUP BY", select.group_by or select.grouping_sets),
+        ("HAVING", select.having),
+        ("WITH", query.common_tables),
+        ("LIMIT or OFFSET", query.limit or query.offset),
+        ("aggregate functions", any(map(names_aggregate, sorted_by))),
+    ):
+        if is_there:
+            return f"containing {what}"
+    named = select.sources[0] if len(select.sources) == 1 else None
+    inner, ids = TableNames(catalog, only_defines=True).in_view(view), ColumnIds()
+    if not isinstance(named, ast.NamedTable) or (use := inner.bound(named.table)) is None:
+        return _NOT_SINGLE
+    below = catalog.views[use.table].as_table if use.table in catalog.views else catalog.tables.get(use.table)
+    items = tuple(item.expression for item in select.items if isinstance(item, ast.SelectExpression))
+    if below is None or below.query is not None or len(items) != len(view.columns):
+        return _NOT_SINGLE
+    row = ids.of_table(below, below.name)
+    try:  # The view is valid, so only these functions can make a row's binder fail.
+        with binding(named, below, row, inner, ids) as binder:
+            values = [binder.bind(item) for item in items]
+    except (GroupingError, WindowingError, FeatureNotSupportedError):
+        return "that return aggregate, window or set-returning functions"
+    ordinals = tuple(
+        row.index(value.column) if isinstance(item, ast.ColumnReference) and isinstance(value, ColumnValue) else None
+        for item, value in zip(items, values, strict=True)
+    )
+    return Level(view, named, items, select.where, below, ordinals)
+
+
+def check_option_allowed(view: View, catalog: Catalog) -> None:
+    """Raises `FeatureNotSupportedError` unless the view is simple and has a column that can be written."""
+    level = level_of(view, catalog)
+    if isinstance(level, str) or all(ordinal is None for ordinal in level.ordinals):
+        raise FeatureNotSupportedError(
+            "WITH CHECK OPTION is supported only on automatically updatable views",
+            hint=level if isinstance(level, str) else "The view has no updatable columns.",
+        )
+
+
+def writable_columns(key: RelationKey, catalog: Catalog) -> frozenset[str]:
+    """The names of the columns of a table or view that can be written without triggers."""
+    if key in catalog.tables:
+        return frozenset(column.name for column in catalog.tables[key].columns)
+    level = level_of(catalog.views[key], catalog)
+    if isinstance(level, str):
+        return frozenset()
+    below, pairs = writable_columns(level.below.key, catalog), zip(level.view.columns, level.ordinals, strict=True)
+    return frozenset(each.name for each, at in pairs if at is not None and level.below.columns[at].name in below)
