@@ -8,7 +8,7 @@ them afterwards.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from typing import Final, TypeAlias
 
 from msgspec import Struct
@@ -143,6 +143,14 @@ class LockNotes(Struct):
         wanted[key] = wanted.get(key, 0) | modes
         if len(wanted) > self._most:
             self._escalate()
+
+    def need_all(self, keys: Sequence[bytes], modes: Modes) -> None:
+        """Like `need` for each of these keys of one table."""
+        if (table := table_of(keys[0])) in self.whole:
+            self.need_whole(table, modes)
+        else:
+            for key in keys:
+                self.need(key, modes)
 
     def need_whole(self, table: bytes, modes: Modes) -> None:
         """Note that too many rows of the table need these modes."""

@@ -45,6 +45,7 @@ class ReadSet:
     present: dict[bytes, None] = field(default_factory=dict)
     is_exact: bool = field(default=False, repr=False, compare=False)
     whole: Set[bytes] = field(default=frozenset(), init=False, repr=False, compare=False)
+    _is_coarse: bool = field(default=False, init=False, repr=False, compare=False)
     _size_bytes: int = field(default=0, init=False, repr=False, compare=False)
 
     def add_key(self, key: bytes) -> None:
@@ -52,6 +53,15 @@ class ReadSet:
         if key not in self.keys:
             self.keys[key] = None
             self._grow(len(key))
+
+    def add_keys(self, keys: Sequence[bytes]) -> None:
+        """Like `add_key` for each of these keys of one table. If the set has overflowed, their range stands for them."""
+        if self._is_coarse:
+            self.add_range(min(keys), max(keys) + b"\0")
+        elif table_of(keys[0]) not in self.whole:
+            known = len(self.keys)
+            self.keys.update(dict.fromkeys(keys))
+            self._grow((len(self.keys) - known) * (max(map(len, keys)) + _ITEM_OVERHEAD_BYTES))
 
     def add_present(self, key: bytes) -> None:
         """Record that the transaction depends on the existence of `key`, but not on its value."""
@@ -164,7 +174,7 @@ class ReadSet:
             ranges = _join_closest(ranges)
         self.keys = {}
         self.present = {}
-        self.ranges = ranges
+        self.ranges, self._is_coarse = ranges, True
         self._size_bytes = _size_of(ranges)
 
 

@@ -22,7 +22,7 @@ from weakref import finalize
 
 from mynode.base.disk.temporary import Block, BlockFile, TemporaryFiles
 from mynode.base.limits import KIB
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.chunks import WriteChunk, decode_chunk, divided, encode_chunk, gathered, merged, within
 from mynode.mvcc.keyspace import TABLE_BYTES
 
@@ -166,6 +166,10 @@ class Spill:
             if at < len(run.lasts) and run.blocks[at].first <= key and (found := run.blocks[at].find(key)):
                 return found
         return None
+
+    def has_any(self, keys: Sequence[bytes]) -> bool:
+        """Whether one of these keys of one table was written."""
+        return min(keys) <= self._highest.get(keys[0][:TABLE_BYTES], b"") and any(map(self.find, with_pauses(keys)))
 
     def sources(
         self, low: bytes, high: bytes | None, *, reverse: bool = False, since: int = -1

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence, Set
 from itertools import islice
 from typing import Any, TypeAlias
 
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.chunks import WriteChunk, merged
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, table_of
@@ -147,15 +147,19 @@ class Transaction:
         return self.view.get(key)
 
     def are_new(self, keys: Sequence[bytes]) -> bool:
-        """A quick test for many keys, at least one. If true, they differ and have no values, and they count as read."""
-        distinct, spill = dict.fromkeys(keys), self.writes.spill
-        if len(distinct) < len(keys) or any(self.view.tree.scan(min(keys), max(keys) + b"\0")):
+        """Like `get` for each of these keys of one table, but faster: whether they all differ, and none has a value.
+
+        The answer is also False if the transaction has deleted one of them.
+        """
+        writes, view = self.writes, self.view
+        if len(set(keys)) < len(keys) or not writes.values.keys().isdisjoint(keys):
             return False
-        if not self.writes.values.keys().isdisjoint(keys) or (spill is not None and any(map(spill.find, keys))):
+        if writes.spill is not None and writes.spill.has_any(keys):
             return False
         if self.record_reads:
-            self._reads.add_all(ReadSet(distinct))
-        return True
+            self._reads.add_keys(keys)
+        may_exist = view.tree.newest_exceeds(min(keys), max(keys) + b"\0", 0)
+        return not may_exist or all(view.get(key) is None for key in with_pauses(keys))
 
     def exists(self, key: bytes) -> bool:
         """Whether `key` has a value. If so, deleting the key conflicts with this transaction, but updating it does

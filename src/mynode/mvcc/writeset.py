@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections import Counter
-from collections.abc import Iterator
-from itertools import chain
+from collections.abc import Iterator, Sequence
+from itertools import chain, filterfalse, repeat
 from typing import Final, TypeAlias
 
 from mynode.base.disk.temporary import TemporaryFiles
@@ -129,6 +129,22 @@ class WriteSet:
         self._size_bytes += size_bytes
         values[key] = value
 
+    def put_all(self, keys: Sequence[bytes], values: Sequence[bytes | None]) -> None:
+        """Like `put` for each of these different keys of one table, but faster."""
+        size_bytes = sum(map(len, keys)) + sum(map(len, filter(None, values))) + _WRITE_OVERHEAD_BYTES * len(keys)
+        if self.files is not None and self.held_bytes + size_bytes > self._full_bytes:
+            self._make_room(keys[0], size_bytes)
+        if self.held_bytes + size_bytes > self._full_bytes or not self.values.keys().isdisjoint(keys):
+            for key, value in zip(keys, values, strict=True):
+                self.put(key, value)
+            return
+        if self._undo:
+            self._undo[-1].update(zip(keys, repeat(())))
+        if self._sorted_keys is not None:
+            self._new_keys += keys
+        self._size_bytes += size_bytes
+        self.values.update(zip(keys, values, strict=True))
+
     def _make_room(self, key: bytes, size_bytes: int) -> None:
         """Spill if that is possible, and check the limits of what stays in memory."""
         if self.files is not None and self.held_bytes + SPILLED_WRITES_BYTES // 2 > self._full_bytes:
@@ -160,12 +176,14 @@ class WriteSet:
         for savepoints in range(len(self._undo), -1, -1):
             undo = self._undo[savepoints - 1] if savepoints else None
             pause_if_due()
-            keys = sorted(values if undo is None else undo.keys() - others.keys())
+            keys = sorted(values if undo is None else filterfalse(others.__contains__, undo))
             if keys:
                 pause_if_due()
                 runs.append((savepoints, spill.write([(keys, list(map(values.__getitem__, keys)))])))
-            for key in keys if undo else ():
-                if undo and (before := undo[key]):
+            if undo is None or (len(keys) == len(values) and not any(undo.values())):
+                break
+            for key in keys:
+                if before := undo[key]:
                     values[key] = before[0]
                 else:
                     del values[key]
@@ -173,7 +191,7 @@ class WriteSet:
             spill.add(savepoints, run)
         size_bytes = self._size_bytes
         self.values, self._sorted_keys, self._new_keys = others, None, []
-        self._undo = [{key: undo[key] for key in undo.keys() & others.keys()} for undo in self._undo]
+        self._undo = [{key: undo[key] for key in filter(others.__contains__, undo)} for undo in self._undo]
         self._size_bytes, self._undo_bytes = self._measured()
         self._full_bytes = self.held_bytes + SPILLED_WRITES_BYTES
         if runs:

@@ -33,7 +33,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.limits import MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import discard, new_id, put_table
@@ -99,11 +99,17 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
         return
     table = add_index(transaction, table, draft)
     rows, entries = TableRows(table), entries_of(table, table.indexes[-1])
-    for count, (key, record) in enumerate(transaction.scan(rows.low, rows.high)):
-        pause_if_due()
-        if online and (count >= ROWS_INDEXED_AT_ONCE or transaction.writes.size_bytes > _MOST_BYTES):
+    count = 0
+    for keys, records in rows.batches(transaction):
+        count += len(keys)
+        if online and (count > ROWS_INDEXED_AT_ONCE or transaction.writes.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
-        entries.add_existing(transaction, rows.decode(record), key)
+        batch = rows.indexed_values(records)
+        if entries.is_plain and entries.can_add(transaction, new := entries.keys_of(batch, keys)):
+            transaction.writes.put_all(new, keys)  # Nobody else can write to the index yet, so it needs no locks.
+            continue
+        for key, row in zip(keys, with_pauses(batch), strict=True):
+            entries.add_existing(transaction, row, key)
 
 
 def unfinished(table: Table, draft: Index) -> Index | None:

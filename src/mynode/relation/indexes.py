@@ -16,7 +16,7 @@ the entry of the first, or conflicts with it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import count, islice
+from itertools import count, islice, repeat
 from typing import Final
 
 from mynode.base.errors import ErrorSubject
@@ -71,6 +71,40 @@ class IndexEntries:
         if len(key) > MAX_KEY_BYTES:
             raise self._too_long(key)
         return key
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether each row has one entry, of its columns, which nothing but a unique key constrains."""
+        return type(self) is IndexEntries and self.index.is_ready
+
+    def keys_of(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> list[bytes]:
+        """The key of each row's entry, if the index `is_plain`. Raises `ProgramLimitExceededError`."""
+        columns = [[row[ordinal] for row in rows] for ordinal, _ in self._encoders]
+        if self.index.is_unique and any(None in column for column in columns):
+            return list(map(self._key, rows, row_keys))
+        parts = [map(encode, column) for (_, encode), column in zip(self._encoders, columns, strict=True)]
+        ends = () if self.index.is_unique else ([key[ROW_PREFIX_BYTES:] for key in row_keys],)
+        keys = list(map(b"".join, zip(repeat(self.prefix), *parts, *ends)))
+        if len(longest := max(keys, key=len)) > MAX_KEY_BYTES:
+            raise self._too_long(longest)
+        return keys
+
+    def can_add(self, transaction: Transaction, keys: Sequence[bytes]) -> bool:
+        """Whether `add_all` may add these entries. If not, `add` finds out why."""
+        return not self.index.is_unique or transaction.are_new(keys)
+
+    def add_all(self, transaction: Transaction, keys: Sequence[bytes], row_keys: Sequence[bytes]) -> None:
+        """Add entries with the keys from `keys_of`, after `can_add`."""
+        if self.index.is_unique:
+            transaction.notes.need_all(keys, FOR_NO_KEY_UPDATE)
+        transaction.writes.put_all(keys, row_keys)
+
+    def remove_all(self, transaction: Transaction, rows: Sequence[Row], row_keys: Sequence[bytes]) -> None:
+        """Remove the entries of rows that are deleted, if the index `is_plain`."""
+        keys = self.keys_of(rows, row_keys)
+        if self.index.is_unique:
+            transaction.notes.need_all(keys, FOR_UPDATE)
+        transaction.writes.put_all(keys, [None] * len(keys))
 
     def _too_long(self, key: bytes) -> ProgramLimitExceededError:
         return ProgramLimitExceededError(

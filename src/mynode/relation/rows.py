@@ -5,25 +5,26 @@ The record of a row (`relation.records`) holds all columns, including those of t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence, Sized
 from copy import copy
 from typing import Final
 
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_KEY_BYTES
+from mynode.base.limits import BYTES_PER_BATCH, MAX_KEY_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
+from mynode.mvcc.decoded import Decoder
 from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog_codec import encode_table
 from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
 from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, row_prefix, table_record_key
 from mynode.relation.paths import primary_key_encoder
-from mynode.relation.records import arranger, record_decoder, record_encoder
+from mynode.relation.records import arranger, record_decoder, record_encoder, scan_decoder
 from mynode.relation.schema import Table
 from mynode.values.types import Row
 
-_MANY_ROWS: Final = 32
+_FEWEST_BATCHED: Final = 8
 
 
 class TableRows:
@@ -40,6 +41,7 @@ class TableRows:
     """
 
     __slots__ = (
+        "_indexed",
         "_key_columns",
         "_table_key",
         "arrange",
@@ -65,6 +67,7 @@ class TableRows:
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
         self._key_columns = table.primary_key.columns if table.primary_key else ()
         self.encode_key = primary_key_encoder(table)
+        self._indexed: Decoder | None = None
 
     def without_values(self) -> TableRows:
         """The same rows for a query that needs no columns, such as count(*): each row is read as an empty one."""
@@ -94,16 +97,39 @@ class TableRows:
             index.add(transaction, row, key)
         return key
 
-    def insert_all(self, transaction: Transaction, rows: Sequence[Row]) -> None:
-        """`insert` for each row. This is faster if the table has no keys between theirs, as when it is loaded."""
-        keys = list(map(self.key_of, rows)) if len(rows) >= _MANY_ROWS else []
-        if not (keys and transaction.are_new(keys)):
-            for row in rows:
-                pause_if_due()
-                self.insert(transaction, row)
-            return
-        for key, row in with_pauses(zip(keys, rows, strict=True)):
+    def insert_all(
+        self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes] | None = None
+    ) -> Sequence[bytes]:
+        """Like `insert` for each row, or like `insert_at` if `keys` are given, but faster. Returns the keys."""
+        if self._can_batch(rows) and (checked := self._checked(transaction, rows, keys)) is not None:
+            keys, records, entries = checked
+            transaction.writes.put_all(keys, records)
+            for index, each in zip(self.indexes, entries, strict=True):
+                index.add_all(transaction, each, keys)
+            return keys
+        if keys is None:
+            return [self.insert(transaction, row) for row in with_pauses(rows)]
+        for key, row in zip(keys, with_pauses(rows), strict=True):
             self.insert_at(transaction, key, row)
+        return keys
+
+    def _can_batch(self, rows: Sized) -> bool:
+        return len(rows) >= _FEWEST_BATCHED and all(index.is_plain for index in self.indexes)
+
+    def _checked(
+        self, transaction: Transaction, rows: Sequence[Row], given: Sequence[bytes] | None
+    ) -> tuple[Sequence[bytes], list[bytes], list[list[bytes]]] | None:
+        """The keys, the records and the keys in each index; None unless all rows can be inserted."""
+        try:
+            keys = list(map(self.key_of, with_pauses(rows))) if given is None else given
+            records = list(map(self.encode, with_pauses(rows)))
+            entries = [index.keys_of(rows, keys) for index in with_pauses(self.indexes)]
+        except ProgramLimitExceededError:
+            return None
+        if given is None and not transaction.are_new(keys):
+            return None
+        is_free = all(index.can_add(transaction, each) for index, each in zip(self.indexes, entries, strict=True))
+        return (keys, records, entries) if is_free else None
 
     def insert_at(self, transaction: Transaction, key: bytes, row: Row) -> None:
         """Add a row at a key that is known to be free, such as one from `row_ids`. Raises `UniqueViolationError`."""
@@ -133,6 +159,52 @@ class TableRows:
                 for index in self.indexes:
                     index.remove(transaction, old, key)
         transaction.delete(key)
+
+    def remove_all(self, transaction: Transaction, keys: Sequence[bytes]) -> None:
+        """Like `remove` for each of these different keys, but faster."""
+        records = list(map(transaction.read_again, with_pauses(keys))) if self.indexes and self._can_batch(keys) else []
+        found = [record for record in records if record is not None]
+        if not self._can_batch(keys) or len(found) < len(records):
+            for key in with_pauses(keys):
+                self.remove(transaction, key)
+            return
+        rows = self.indexed_values(found) if found else []
+        for index in self.indexes:
+            index.remove_all(transaction, rows, keys)
+        transaction.writes.put_all(keys, [None] * len(keys))
+
+    def indexed_values(self, records: Sequence[bytes]) -> list[Row]:
+        """The rows of these records. Columns that no index can need may be left encoded."""
+        if self._indexed is None:
+            used = {column.ordinal for index in self.table.indexes for column in index.columns}
+            is_known = all(index.is_plain for index in self.indexes) and self.arrange is None
+            self._indexed = scan_decoder(self.table, set(range(len(self.table.columns))) - used if is_known else set())
+        rows = self._indexed.decode(records)
+        return rows if self.arrange is None else list(map(self.arrange, rows))
+
+    def keeps_entries(self, assigned: Collection[int]) -> bool:
+        """Whether an update of these columns certainly changes no index entry."""
+        changing = {*assigned, *(ordinal for ordinal, column in enumerate(self.table.columns) if column.generated)}
+        return all(
+            each.is_plain and changing.isdisjoint(column.ordinal for column in each.index.columns)
+            for each in self.indexes
+        )
+
+    def batches(self, transaction: Transaction) -> Iterator[tuple[list[bytes], list[bytes]]]:
+        """The keys and records of all rows, with pauses."""
+        keys: list[bytes] = []
+        records: list[bytes] = []
+        size_bytes = 0
+        for key, record in transaction.scan(self.low, self.high):
+            keys.append(key)
+            records.append(record)
+            size_bytes += len(record)
+            if size_bytes >= BYTES_PER_BATCH or len(keys) == ROWS_PER_BATCH:
+                yield keys, records
+                pause_if_due()
+                keys, records, size_bytes = [], [], 0
+        if keys:
+            yield keys, records
 
     def read_again(self, transaction: Transaction, key: bytes) -> Row:
         """The row at `key`, which the transaction has read before."""

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from mynode.base.errors import ErrorSubject, InvariantViolation
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
@@ -73,7 +73,7 @@ def alter_table(node: plan.AlterTable) -> Execute:
         for draft in after.indexes:
             online = after.is_alone and transaction.notes.builds_online
             create_index(transaction, _current(transaction, table.key), draft, online=online)
-        if after.not_null or after.rules.checks or after.foreign_keys:
+        if (after.not_null and rewrite is None) or after.rules.checks or after.foreign_keys:
             _check_rows(context, TableRows(table), after)
         return Completion("ALTER TABLE", -1)
 
@@ -131,10 +131,7 @@ def _rewriting(
     compute = Compiler(node.columns).rows(None, node.values)
     complete = completed(rules) if rules.generated else None
 
-    def changed(record: bytes, counters: Mapping[int, Function], context: ExecutionContext) -> Row:
-        row = compute([old.decode(record)], context)[0]
-        if not counters:
-            return row
+    def with_numbers(row: Row, counters: Mapping[int, Function], context: ExecutionContext) -> Row:
         return tuple(
             [counters[at].implementation(context) if at in counters else value for at, value in enumerate(row)]
         )
@@ -145,15 +142,15 @@ def _rewriting(
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
         numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
-        for number, (_, record) in enumerate(transaction.scan(old.low, old.high), 1):
-            pause_if_due()
-            row = changed(record, counters, context)
-            row = row if complete is None else complete([row], context)[0]
-            _refuse_nulls(table, row, not_null)
-            if row_id is None:
-                new.insert(transaction, row)
-            else:
-                new.insert_at(transaction, row_id(number), row)
+        count = 1
+        for keys, records in old.batches(transaction):
+            batch = compute(list(map(old.decode, records)), context)
+            batch = [with_numbers(row, counters, context) for row in batch] if counters else batch
+            batch = batch if complete is None else complete(batch, context)
+            _refuse_nulls(table, batch, not_null)
+            ids = None if row_id is None else list(map(row_id, range(count, count + len(keys))))
+            new.insert_all(transaction, batch, ids)
+            count += len(keys)
 
     return rewrite
 
@@ -168,29 +165,28 @@ def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alterati
     for foreign_key in after.foreign_keys:
         parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
         references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
-    for _, record in transaction.scan(rows.low, rows.high):
-        pause_if_due()
-        row = rows.decode(record)
-        _refuse_nulls(table, row, after.not_null)
+    for _, records in rows.batches(transaction):
+        batch = list(map(rows.decode, records))
+        _refuse_nulls(table, batch, after.not_null)
         for name, test in tests:
-            if test([row], context):
+            if test(batch, context):
                 raise CheckViolationError(
                     f'check constraint "{name}" of relation "{table.name}" is violated by some row',
                     subject=ErrorSubject(table.name, constraint=name),
                 )
         for reference in references:
-            values = reference.of_child(row)
-            if values is not None and not reference.has_parent(transaction, values):
-                raise nothing_referred_to(reference, values)
+            for values in with_pauses(dict.fromkeys(map(reference.of_child, batch))):
+                if values is not None and not reference.has_parent(transaction, values):
+                    raise nothing_referred_to(reference, values)
 
 
-def _refuse_nulls(table: Table, row: Row, names: Sequence[str]) -> None:
-    for column, value in zip(table.columns, row, strict=True):
-        if value is None and column.name in names:
-            raise NotNullViolationError(
-                f'column "{column.name}" of relation "{table.name}" contains null values',
-                subject=ErrorSubject(table.name, column.name),
-            )
+def _refuse_nulls(table: Table, rows: Sequence[Row], names: Sequence[str]) -> None:
+    ordinals = [ordinal for ordinal, column in enumerate(table.columns) if column.name in names]
+    if (null := next((at for row in rows for at in ordinals if row[at] is None), None)) is not None:
+        name = table.columns[null].name
+        raise NotNullViolationError(
+            f'column "{name}" of relation "{table.name}" contains null values', subject=ErrorSubject(table.name, name)
+        )
 
 
 def truncate(node: plan.Truncate) -> Execute:

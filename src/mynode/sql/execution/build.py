@@ -162,7 +162,10 @@ class Builder:
             case plan.Update():
                 target, source, returning = self._target(node), self._changed(node), self._returning(node)
                 return _looking_back(
-                    node, changes.update(target, source, returning, moves=node.moves, in_merge=self._in_merge)
+                    node,
+                    changes.update(
+                        target, source, returning, assigned=node.assigned, moves=node.moves, in_merge=self._in_merge
+                    ),
                 )
             case plan.Delete():
                 rows, foreign_keys = self.tables[node.table.key], self._foreign_keys(node.foreign_keys)

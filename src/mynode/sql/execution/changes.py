@@ -5,7 +5,7 @@ The builder ensures that the source does not read rows that the statement has wr
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Final
@@ -66,19 +66,15 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
         returned = KeptBatches()
         for given in source(context):
             batch = check(given, context)
-            if row_id is None and consequences is None:
-                rows.insert_all(transaction, batch)
+            if len(batch) == 1 and row_id is None:
+                keys: Sequence[bytes] = (rows.insert(transaction, batch[0]),)
             else:
-                for number, row in enumerate(batch, count):
-                    pause_if_due()
-                    if row_id is None:
-                        key = rows.insert(transaction, row)
-                    else:
-                        key = row_id(number)
-                        rows.insert_at(transaction, key, row)
-                    if consequences is not None:
-                        consequences.inserted(table_id, key, row)
+                ids = None if row_id is None else list(map(row_id, range(count, count + len(batch))))
+                keys = rows.insert_all(transaction, batch, ids)
             count += len(batch)
+            if consequences is not None:
+                for key, row in zip(keys, batch, strict=True):
+                    consequences.inserted(table_id, key, row)
             if returning is not None:
                 returning.add(returned, batch, context)
         yield from finish(consequences, returned)
@@ -88,7 +84,13 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
 
 
 def update(
-    target: Target, source: Batches, returning: Returning | None, *, moves: bool, in_merge: bool = False
+    target: Target,
+    source: Batches,
+    returning: Returning | None,
+    *,
+    assigned: Collection[int],
+    moves: bool,
+    in_merge: bool = False,
 ) -> Execute:
     """Updates the rows of the source, which have the new values, then the key, then columns for RETURNING.
 
@@ -99,6 +101,7 @@ def update(
     """
     rows, check, foreign_keys = target.rows, target.check, target.foreign_keys
     width, table_id = len(rows.table.columns), rows.table.id
+    keeps_entries = bool(assigned) and not moves and rows.keeps_entries(assigned)
     bits = {index: 1 << ordinal for ordinal, index in enumerate(rows.indexes)}
 
     def run(context: ExecutionContext) -> Execution:
@@ -116,7 +119,9 @@ def update(
                 new_key = rows.key_of(row) if moves else key
                 if consequences is not None:
                     consequences.updated(table_id, new_key, rows.read_again(transaction, key), row)
-                if new_key != key:
+                if keeps_entries:
+                    transaction.writes.put(key, rows.encode(row))
+                elif new_key != key:
                     rows.remove(transaction, key)
                     unplaced.append((*row, None, 0))
                 elif late := rows.update(transaction, key, row):
@@ -162,10 +167,12 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
         returned = KeptBatches()
         for batch in source(context):
             count += len(batch)
-            for row_and_key in batch:
-                pause_if_due()
-                rows.remove(transaction, _key(row_and_key, width))
-                if consequences is not None:
+            if len(batch) == 1:
+                rows.remove(transaction, _key(batch[0], width))
+            else:
+                rows.remove_all(transaction, [_key(row_and_key, width) for row_and_key in batch])
+            if consequences is not None:
+                for row_and_key in batch:
                     consequences.deleted(table_id, row_and_key[:width])
             if returning is not None:
                 returning.add(returned, batch, context)
