@@ -54,10 +54,9 @@ MAX_WRITES_BYTES: Final = 32 * MIB
 WRITES_PART_BYTES: Final = 1 * MIB
 """One batch of an index build."""
 SPILLED_WRITES_BYTES: Final = 2 * MIB
-"""Whenever the rows and index entries of a transaction take this much, they move to a temporary file."""
+"""Whenever the rows and index entries of a transaction take this much, or `work_mem`, they move to a temporary file."""
 UNSTAGED_WRITES: Final = 4_096
-UNSTAGED_BYTES: Final = 1 * MIB
-"""A transaction with more writes, or more bytes, is staged before its commit; see `mvcc.overlay`."""
+"""A transaction with more writes, or with half as many bytes, is staged before its commit; see `mvcc.overlay`."""
 STAGED_ENTRY_WRITES: Final = 16_384
 STAGED_ENTRY_BYTES: Final = 512 * KIB
 """An entry with staged writes is full when it has so many."""

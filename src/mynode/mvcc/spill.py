@@ -19,6 +19,7 @@ from itertools import groupby, takewhile
 from operator import attrgetter, itemgetter
 from typing import Final
 from weakref import finalize
+from zlib import crc32
 
 from mynode.base.disk.temporary import Block, BlockFile, TemporaryFiles
 from mynode.base.limits import KIB
@@ -86,12 +87,12 @@ class _Block:
         return chunk
 
     def find(self, key: bytes) -> tuple[bytes | None] | None:
-        if self._fingerprints and chr(hash(key) % _FINGERPRINTS) not in self._fingerprints:
+        if self._fingerprints and chr(crc32(key) % _FINGERPRINTS) not in self._fingerprints:
             return None
         keys, values = self.read_and_keep()
         if keys[at := bisect_left(keys, key)] == key:
             return (values[at],)
-        self._fingerprints = self._fingerprints or "".join([chr(hash(each) % _FINGERPRINTS) for each in keys])
+        self._fingerprints = self._fingerprints or "".join([chr(crc32(each) % _FINGERPRINTS) for each in keys])
         return None
 
 
@@ -118,7 +119,7 @@ class Run:
 
 
 class Spill:
-    """The runs of one write set. Whatever reads or writes the file can pause, and raise `TemporaryFileError`.
+    """The runs of one write set. Whatever reads or writes the file can pause, and raise a `DiskError`.
 
     Attributes:
         runs: from the oldest to the newest, each with the number of savepoints that are older than its writes.

@@ -33,10 +33,9 @@ _Before: TypeAlias = tuple[bytes | None, ...]
 class WriteSet:
     """The last write of each key.
 
-    Args:
-        files: with these, the writes of rows and index entries move to a temporary file (`mvcc.spill`) whenever they
-            take `limits.SPILLED_WRITES_BYTES`. Then all that changes or reads them can pause, and raise
-            `TemporaryFileError`. What stays in memory is limited to `limits.MAX_WRITES_BYTES`.
+    After `use_files`, the writes of rows and index entries move to a temporary file (`mvcc.spill`) whenever they take
+    `room_bytes`. Then all that changes or reads them can pause, and raise a `DiskError`. What stays in memory is
+    limited to `limits.MAX_WRITES_BYTES`.
 
     Attributes:
         values: the writes in memory, by key; None is a deletion. Read only; use `put` to change it.
@@ -53,21 +52,26 @@ class WriteSet:
 
     __slots__ = (
         *("_full_bytes", "_new_keys", "_size_bytes", "_sorted_keys", "_spilled", "_undo", "_undo_bytes"),
-        *("files", "spill", "values"),
+        *("files", "room_bytes", "spill", "values"),
     )
 
-    def __init__(self, files: TemporaryFiles | None = None) -> None:
-        self.files = files
+    def __init__(self) -> None:
+        self.files: TemporaryFiles | None = None
         self.values: dict[bytes, bytes | None] = {}
         self.spill: Spill | None = None
         self._size_bytes = self._undo_bytes = 0
-        self._full_bytes = SPILLED_WRITES_BYTES
+        self.room_bytes = self._full_bytes = SPILLED_WRITES_BYTES
         """Beyond this size, `put` has more to do."""
         self._spilled = 0, 0
         """How many writes have moved to the file, and how many bytes."""
         self._sorted_keys: list[bytes] | None = None  # set by the first scan, which most transactions never need
         self._new_keys: list[bytes] = []
         self._undo: list[dict[bytes, _Before]] = []
+
+    def use_files(self, files: TemporaryFiles | None, room_bytes: int) -> None:
+        """Spill to these files from now on, beyond `room_bytes` or `limits.SPILLED_WRITES_BYTES`."""
+        self.files = files
+        self.room_bytes = self._full_bytes = min(room_bytes, SPILLED_WRITES_BYTES)
 
     @property
     def size_bytes(self) -> int:
@@ -85,7 +89,7 @@ class WriteSet:
 
     def copy(self) -> WriteSet:
         """The same writes, without the savepoints."""
-        duplicate = WriteSet(self.files)
+        duplicate = WriteSet()
         duplicate.values, duplicate._size_bytes = dict(self.values), self._size_bytes
         duplicate.spill, duplicate._spilled = self.spill and self.spill.copy(), self._spilled
         return duplicate
@@ -147,7 +151,7 @@ class WriteSet:
 
     def _make_room(self, key: bytes, size_bytes: int) -> None:
         """Spill if that is possible, and check the limits of what stays in memory."""
-        if self.files is not None and self.held_bytes + SPILLED_WRITES_BYTES // 2 > self._full_bytes:
+        if self.files is not None and self.held_bytes + self.room_bytes // 2 > self._full_bytes:
             self._spill(self.files)
         if self.files is not None and is_of_table(key):
             return
@@ -193,7 +197,7 @@ class WriteSet:
         self.values, self._sorted_keys, self._new_keys = others, None, []
         self._undo = [{key: undo[key] for key in filter(others.__contains__, undo)} for undo in self._undo]
         self._size_bytes, self._undo_bytes = self._measured()
-        self._full_bytes = self.held_bytes + SPILLED_WRITES_BYTES
+        self._full_bytes = self.held_bytes + self.room_bytes
         if runs:
             self.spill = spill
             self._spilled = self._spilled[0] + count, self._spilled[1] + size_bytes - self._size_bytes
@@ -351,7 +355,8 @@ class KeySet:
     __slots__ = ("_keys",)
 
     def __init__(self, writes: WriteSet) -> None:
-        self._keys = WriteSet(writes.files)
+        self._keys = WriteSet()
+        self._keys.use_files(writes.files, writes.room_bytes)
 
     def __contains__(self, key: bytes) -> bool:
         return self._keys.find(key) is not None

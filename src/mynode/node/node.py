@@ -100,6 +100,7 @@ from mynode.base.limits import (
     LOG_TAIL_BYTES,
     MAX_WORK_BYTES,
     PEER_INBOX_MESSAGES,
+    WORK_BYTES,
 )
 from mynode.base.versions import FORMAT, LOCKS_FORMAT
 from mynode.machine.machine import Machine, MachineStatus
@@ -150,6 +151,7 @@ class Node:
         checkpoint_entries: a checkpoint begins after this many entries, and this many stay in the log before it.
         timeouts: limits for statements and idle transactions.
         max_memory_bytes: limit for the whole process.
+        work_bytes: `work_mem`, for sessions that have not set it.
 
     Attributes:
         displaced: set when a member knows this node with another data directory, so that the node must stop.
@@ -166,6 +168,7 @@ class Node:
         checkpoint_entries: int = CHECKPOINT_ENTRIES,
         timeouts: Timeouts = DEFAULT_TIMEOUTS,
         max_memory_bytes: int = maxsize,
+        work_bytes: int = WORK_BYTES,
     ) -> None:
         self._timeouts = timeouts
         self._identity = identity
@@ -195,7 +198,7 @@ class Node:
             post=self._links.post,
             membership=lambda: self.raft.membership,
         )
-        allowance = Allowance(TemporaryFiles(files.disk), min(MAX_WORK_BYTES, max_memory_bytes // 5))
+        allowance = Allowance(TemporaryFiles(files.disk), min(MAX_WORK_BYTES, max_memory_bytes // 5), work_bytes)
         self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())

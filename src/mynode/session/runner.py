@@ -154,7 +154,9 @@ class Runner:
     def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
         """The coordinator for a new transaction."""
         data = self.data
-        transaction.writes.files = allowance().files if self._engine.numbers.source.is_available() else None
+        if self._engine.numbers.source.is_available():  # All nodes can apply a staged transaction.
+            allowed = allowance()
+            transaction.writes.use_files(allowed.files, allowed.work_bytes)
         return Coordinator(transaction, level, data.locks, self._engine.committed_catalog, data.advisory)
 
     def under_new_id(self) -> Runner:

@@ -46,6 +46,7 @@ from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import SqlEngine
 from mynode.transactions.coordinator import Level, Submission, command_of
+from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
 
 ShortSteps: TypeAlias = Steps[StatementReply | None]
@@ -237,7 +238,7 @@ class ShortStatements:
             transaction = coordinator.transaction
             if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES or changes_catalog(transaction):
                 return None
-            if not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
+            if needs_staging(transaction.writes) or not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
                 return None
             if data.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
                 return None  # It must hear itself before its reply, and a batcher can answer before this node applies.

@@ -34,7 +34,7 @@ from itertools import chain
 from typing import Final, TypeVar
 
 from mynode.base.ids import SessionId, Version
-from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, UNSTAGED_BYTES
+from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, SHORT_TRANSACTION_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DeadlockError,
@@ -467,7 +467,7 @@ def command_of(
 ) -> Steps[TransactionCommand | Outcome]:
     """The command that commits a transaction. Writes that do not fit are proposed before it, which can fail."""
     writes = transaction.writes.in_order() if staged is None else transaction.writes.without_tables()
-    parts = (yield from send_ahead(writes)) if transaction.writes.size_bytes > UNSTAGED_BYTES else ()
+    parts = (yield from send_ahead(writes)) if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES else ()
     if not isinstance(parts, tuple):
         return parts
     session, sequence, floor = submission.session, submission.sequence, submission.floor

@@ -22,7 +22,6 @@ from mynode.base.limits import (
     MAX_TRANSACTION_BYTES,
     STAGED_ENTRY_BYTES,
     STAGED_ENTRY_WRITES,
-    UNSTAGED_BYTES,
     UNSTAGED_WRITES,
 )
 from mynode.machine.commands import FoldCommand, PartCommand, StageCommand, Staged
@@ -43,14 +42,15 @@ _TRIES: Final = 3
 
 def needs_staging(writes: WriteSet) -> bool:
     """Whether applying the writes in one entry would hold up the state machine. Without files, nothing is staged."""
-    is_large = len(writes) > UNSTAGED_WRITES or writes.size_bytes > UNSTAGED_BYTES
+    is_large = len(writes) > UNSTAGED_WRITES or 2 * writes.size_bytes > writes.room_bytes
     return writes.spill is not None or (is_large and writes.files is not None and bool(writes.tables()))
 
 
 def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     """Stage the rows and index entries. An outcome means that this failed; so does an error."""
     staging = entries = 0
-    for portion in chain.from_iterable(map(_in_pieces, _portions(writes.chunks(ROWS, COUNTERS) or ()))):
+    portions = _portions(writes.chunks(ROWS, COUNTERS) or (), min(STAGED_ENTRY_BYTES, writes.room_bytes))
+    for portion in chain.from_iterable(map(_in_pieces, portions)):
         outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, portion))
         if not isinstance(outcome, Committed):
             return outcome
@@ -58,11 +58,11 @@ def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     return Staged(staging, entries, tuple(sorted(set(map(table_of, writes.tables())))))
 
 
-def _portions(chunks: Iterable[WriteChunk]) -> Iterator[tuple[Write, ...]]:
-    """The writes for each entry: up to about twice `limits.STAGED_ENTRY_BYTES`, or a single long one."""
-    pieces = (piece for chunk in chunks for piece in divided(chunk, STAGED_ENTRY_WRITES, STAGED_ENTRY_BYTES))
-    for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > STAGED_ENTRY_BYTES):
-        for keys, values in group if is_long else gathered(group, STAGED_ENTRY_WRITES, STAGED_ENTRY_BYTES):
+def _portions(chunks: Iterable[WriteChunk], size_bytes: int) -> Iterator[tuple[Write, ...]]:
+    """The writes for each entry: up to twice `size_bytes`, or a single long one."""
+    pieces = (piece for chunk in chunks for piece in divided(chunk, STAGED_ENTRY_WRITES, size_bytes))
+    for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > size_bytes):
+        for keys, values in group if is_long else gathered(group, STAGED_ENTRY_WRITES, size_bytes):
             yield tuple(zip(keys, values, strict=True))
 
 
@@ -106,7 +106,7 @@ def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcom
     if sum([len(key) + len(value or b"") + _WRITE_BYTES for key, value in writes]) <= _MOST_AT_ONCE_BYTES:
         return ()
     parts: list[LogIndex] = []
-    for portion in _portions([([key for key, _ in writes], [value for _, value in writes])]):
+    for portion in _portions([([key for key, _ in writes], [value for _, value in writes])], STAGED_ENTRY_BYTES):
         outcome = yield from propose_command(PartCommand(portion))
         if not isinstance(outcome, Committed):
             return outcome

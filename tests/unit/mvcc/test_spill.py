@@ -20,13 +20,22 @@ PREFIXES = ROWS, OTHER_ROWS, INDEX, CATALOG
 
 @pytest.fixture
 def disk(monkeypatch):
-    monkeypatch.setattr(writeset, "SPILLED_WRITES_BYTES", 400)
     monkeypatch.setattr(spill, "_BLOCK_WRITES", 5)
     return CountingDisk()
 
 
+def writes_on(disk):
+    writes = WriteSet()
+    writes.use_files(TemporaryFiles(disk), 400)
+    return writes
+
+
 def key_of(random):
     return random.choice(PREFIXES) + b"%03d" % random.randrange(150)
+
+
+def without_entries(keys):
+    return {key for key in keys if not key.startswith(INDEX)}
 
 
 def scanned(transaction, low, high, *, reverse):
@@ -46,8 +55,9 @@ def test_reads_savepoints_and_copies_agree_with_a_dict(disk, seed):
     stored = {key_of(random): b"stored" for _ in range(200)}
     for key, value in stored.items():
         editor.put(key, 1, value)
-    transaction = Transaction(ReadView(1, editor.commit()), writes=WriteSet(TemporaryFiles(disk)))
+    transaction = Transaction(ReadView(1, editor.commit()), writes=writes_on(disk))
     writes, model, savepoints, copies = transaction.writes, dict(stored), [], []
+    written_then = {}
     for step in range(2_500):
         choice, key = random.random(), key_of(random)
         if choice < 0.8:
@@ -58,17 +68,19 @@ def test_reads_savepoints_and_copies_agree_with_a_dict(disk, seed):
         elif choice < 0.81:
             writes.savepoint()
             savepoints.append((dict(model), set()))
+            written_then[len(savepoints) - 1] = [set(keys) for _, keys in savepoints]
         elif choice < 0.82 and savepoints:
             number = random.randrange(len(savepoints))
-            listed = {each for each in savepoints[number][1] if not each.startswith(INDEX)}
-            assert {each for each in writes.written_since(number) if not each.startswith(INDEX)} >= listed or number
+            assert without_entries(writes.written_since(number)) == without_entries(savepoints[number][1])
             writes.release(number)
             del savepoints[number:]
         elif choice < 0.825 and savepoints:
             number = random.randrange(len(savepoints))
             writes.rollback_to(number)
             model = dict(savepoints[number][0])
-            savepoints = [(before, set()) for before, _ in savepoints[: number + 1]]
+            savepoints = [
+                (before, set(keys)) for (before, _), keys in zip(savepoints, written_then[number], strict=False)
+            ]
         elif choice < 0.83:
             copies.append((transaction.at_present(), dict(model)))
         elif choice < 0.86:
@@ -83,7 +95,7 @@ def test_reads_savepoints_and_copies_agree_with_a_dict(disk, seed):
 
 
 def test_a_scan_does_not_see_what_is_written_while_it_runs(disk):
-    transaction = Transaction(ReadView(0, Tree.empty()), writes=WriteSet(TemporaryFiles(disk)))
+    transaction = Transaction(ReadView(0, Tree.empty()), writes=writes_on(disk))
     for number in range(500):
         transaction.put(ROWS + b"%04d" % number, b"old")
     seen = []
@@ -95,7 +107,7 @@ def test_a_scan_does_not_see_what_is_written_while_it_runs(disk):
 
 def test_too_many_rows_for_their_locks_are_listed_by_their_table(disk, monkeypatch):
     monkeypatch.setattr(writeset, "MAX_ROW_LOCKS", 160)
-    writes = WriteSet(TemporaryFiles(disk))
+    writes = writes_on(disk)
     writes.savepoint()
     writes.put(OTHER_ROWS + b"deleted", None)
     for number in range(100):
@@ -110,7 +122,7 @@ def test_too_many_rows_for_their_locks_are_listed_by_their_table(disk, monkeypat
 
 
 def test_the_file_goes_with_the_last_copy(disk):
-    writes = WriteSet(TemporaryFiles(disk))
+    writes = writes_on(disk)
     for number in range(100):
         writes.put(ROWS + b"%04d" % number, b"x")
     copy = writes.copy()
@@ -123,7 +135,7 @@ def test_the_file_goes_with_the_last_copy(disk):
 
 
 def test_a_full_disk_fails_the_write_and_loses_no_other(disk, monkeypatch):
-    writes = WriteSet(TemporaryFiles(disk))
+    writes = writes_on(disk)
     for number in range(100):
         writes.put(ROWS + b"%04d" % number, b"x")
     writes.savepoint()

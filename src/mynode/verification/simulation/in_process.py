@@ -32,7 +32,13 @@ from mynode.base.errors import (
 )
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId
-from mynode.base.limits import CHECKPOINT_ENTRIES, FOLLOWER_PATIENCE_TICKS, MAX_CLOCK_DRIFT_PERCENT, SEGMENT_BYTES
+from mynode.base.limits import (
+    CHECKPOINT_ENTRIES,
+    FOLLOWER_PATIENCE_TICKS,
+    MAX_CLOCK_DRIFT_PERCENT,
+    SEGMENT_BYTES,
+    WORK_BYTES,
+)
 from mynode.base.process.memory import ProcessMemory
 from mynode.client.transport import Transport
 from mynode.node import Node, NodeFiles, Surroundings, Timing
@@ -310,6 +316,7 @@ class InProcessCluster:
         follower_patience_ticks: int = FOLLOWER_PATIENCE_TICKS,
         memory: ProcessMemory | None = None,
         max_memory_bytes: int = maxsize,
+        work_bytes: int = WORK_BYTES,
     ) -> None:
         self.lease_reads = lease_reads
         self._follower_patience_ticks = follower_patience_ticks
@@ -329,6 +336,7 @@ class InProcessCluster:
         self._timeouts = timeouts
         self._memory = memory
         self._max_memory_bytes = max_memory_bytes
+        self._work_bytes = work_bytes
         self._scopes: dict[NodeId, trio.CancelScope] = {}
         self._ended: dict[NodeId, trio.Event] = {}
         self._disconnected: dict[NodeId, trio.Event] = {}
@@ -434,6 +442,7 @@ class InProcessCluster:
             checkpoint_entries=self._checkpoint_entries,
             timeouts=self._timeouts,
             max_memory_bytes=self._max_memory_bytes,
+            work_bytes=self._work_bytes,
         )
         self.network.nodes[node_id] = node
         self._ended[node_id] = trio.Event()

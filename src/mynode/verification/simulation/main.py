@@ -35,6 +35,7 @@ from trio.testing import MockClock
 from mynode.base.errors import DiskFullError, NoQuorumError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term, Version
+from mynode.base.limits import WORK_BYTES
 from mynode.base.pausing import counted_turns
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.client.client import open_client
@@ -54,6 +55,9 @@ SIZES: Final = (3, 5)
 WORKERS: Final = 1
 CALLERS: Final = 4
 CLIENTS: Final = 6
+CRAMPED_BYTES: Final = 48
+"""The `work_mem` of every fourth seed. Nearly all transactions are then large: they spill, and are staged and folded.
+"""
 DISK_DELAYS_S: Final = (0, 0, LATENCY_S, 8 * LATENCY_S)
 """Disks differ, so that some nodes lag behind, and power can fail while a write is under way."""
 LOST_CONTROL_SHARES: Final = (0.3, 0)
@@ -211,6 +215,7 @@ class _Simulation:
                 segment_bytes=4_096,
                 lease_reads=self._lease_reads,
                 follower_patience_ticks=FOLLOWER_PATIENCE_TICKS,
+                work_bytes=CRAMPED_BYTES if self._seed % 4 == 0 else WORK_BYTES,
             )
             cluster.network.recorder = self._recorder
             await cluster.start_all()

@@ -1,0 +1,210 @@
+"""Transactions that outgrow `work_mem` and the limit of row locks, on three nodes in virtual time."""
+
+from contextlib import asynccontextmanager
+
+import pytest
+import trio
+
+from mynode.base.errors import MyNodeError, QueryCanceledError
+from mynode.base.sql_errors import ForeignKeyViolationError, UniqueViolationError
+from mynode.machine.commands import FoldCommand, StageCommand
+from mynode.mvcc import keyspace
+from mynode.relation.index_check import check_indexes
+from mynode.session.api import CancelRequest
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+
+ROWS = 600
+LOAD = f"INSERT INTO t SELECT g, g * 7 % {ROWS}, 0 FROM generate_series(1, {ROWS}) g"
+TOTALS = "SELECT count(*), sum(v) FROM t"
+
+
+@pytest.fixture(autouse=True)
+def small_limits(monkeypatch, autojump_clock):
+    for module in ("mvcc.locks", "mvcc.readset", "mvcc.writeset", "transactions.coordinator"):
+        monkeypatch.setattr(f"mynode.{module}.MAX_ROW_LOCKS", 160)
+    monkeypatch.setattr("mynode.sql.execution.foreign_keys._PORTION", 160)
+    monkeypatch.setattr("mynode.machine.staging.STAGED_PART_WRITES", 50)
+    monkeypatch.setattr("mynode.machine.staging.FOLDED_WRITES", 100)
+
+
+@asynccontextmanager
+async def three_nodes(level="serializable"):
+    """Yields the cluster, a session on a follower, and one on the leader."""
+    async with trio.open_nursery() as nursery:
+        cluster = InProcessCluster(3, seed=1, nursery=nursery, work_bytes=2_000)
+        await cluster.start_all()
+        leader = await cluster.leader()
+        one, other = SqlClient(cluster.nodes[leader % 3 + 1]), SqlClient(cluster.nodes[leader])
+        await one.execute("CREATE TABLE t (id INT PRIMARY KEY, u INT UNIQUE, v INT)")
+        for client in (one, other):
+            await client.execute(f"SET default_transaction_isolation = '{level}'")
+        yield cluster, one, other
+        for node in cluster.nodes.values():
+            await SqlClient(node).execute("SELECT 1 FROM t LIMIT 1")
+            assert check_indexes(node.newest_view.value) == []
+        nursery.cancel_scope.cancel()
+
+
+def at_proposal(monkeypatch, node, kind, number):
+    """An event that is set when the node proposes its `number`th command of this kind, which then takes a second."""
+    event, propose, seen = trio.Event(), node._access.propose, []
+
+    async def watched(command, *arguments):
+        seen.extend([command] * isinstance(command, kind))
+        if len(seen) == number and not event.is_set():
+            event.set()
+            await trio.sleep(1)
+        return await propose(command, *arguments)
+
+    monkeypatch.setattr(node._access, "propose", watched)
+    return event
+
+
+def staged_records(cluster):
+    return sum(engine.tree.count_in(keyspace.STAGED, keyspace.HISTORY) for engine in cluster.engines.values())
+
+
+async def in_vain(client, sql):
+    with pytest.raises((MyNodeError, trio.BrokenResourceError, trio.ClosedResourceError)):
+        await client.execute(sql)
+
+
+@pytest.mark.parametrize("level", ["serializable", "repeatable read", "read committed"])
+async def test_it_sees_its_own_writes_and_others_see_all_or_nothing(level):
+    async with three_nodes(level) as (_, one, other):
+        for sql in ("BEGIN", LOAD, "SAVEPOINT loaded", "DELETE FROM t WHERE id % 2 = 0"):
+            await one.execute(sql)
+        assert await one.execute(TOTALS) == [(ROWS // 2, 0)]
+        with pytest.raises(UniqueViolationError):
+            await one.execute(f"INSERT INTO t SELECT -g, {ROWS + 299} - g, 0 FROM generate_series(1, 400) g")
+        for sql in (
+            "ROLLBACK TO loaded",
+            f"UPDATE t SET id = id + 1, u = {ROWS} - u, v = 1",
+            "UPDATE t SET v = v + 1 FROM generate_series(1, 2) twice",
+            "CREATE INDEX ON t (v, u)",
+            "ALTER TABLE t ALTER v TYPE BIGINT USING v + 1",
+            "CREATE TABLE copied AS SELECT * FROM t",
+        ):
+            await one.execute(sql)
+        assert await one.execute("SELECT id FROM t WHERE v = 3 ORDER BY u DESC LIMIT 1") == [(ROWS + 1,)]
+        await one.execute("COMMIT")
+        assert await other.execute(TOTALS) == await other.execute(TOTALS[:-1] + "copied") == [(ROWS, 3 * ROWS)]
+        for sql in ("BEGIN", "DELETE FROM t"):
+            await one.execute(sql)
+        assert await other.execute(TOTALS) == [(ROWS, 3 * ROWS)]
+        await one.execute("ROLLBACK")
+        assert await one.execute(TOTALS) == [(ROWS, 3 * ROWS)]
+
+
+async def test_it_locks_only_the_table_of_which_it_writes_too_many_rows():
+    async with three_nodes("read committed") as (_, one, other), trio.open_nursery() as nursery:
+        for sql in (LOAD, "CREATE TABLE small (id INT PRIMARY KEY)", "BEGIN", "UPDATE t SET v = 1"):
+            await one.execute(sql)
+        await one.execute("INSERT INTO small VALUES (1)")
+        await other.execute("INSERT INTO small VALUES (2)")
+        nursery.start_soon(other.execute, "UPDATE t SET v = v * 10 WHERE id = 1")
+        await trio.sleep(1)
+        assert await one.execute("SELECT relation::regclass::text FROM pg_locks WHERE NOT granted") == [("t",)]
+        await one.execute("COMMIT")
+        await trio.sleep(1)
+        assert await one.execute(TOTALS) == [(ROWS, ROWS + 9)]
+
+
+async def test_two_loads_of_one_table_with_different_keys_both_commit():
+    async with three_nodes() as (_, one, other):
+        for client, key in ((one, 0), (other, 2_000)):
+            await client.execute("BEGIN")
+            await client.execute("INSERT INTO t VALUES ($1, $1, 1)", key)
+
+        async def load(client, first):
+            await client.execute(f"INSERT INTO t SELECT g, g, 1 FROM generate_series({first}, {first + ROWS - 1}) g")
+            await client.execute("COMMIT")
+
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(load, one, 1)
+            nursery.start_soon(load, other, 2_001)
+        assert await one.execute(TOTALS) == [(2 * ROWS + 2,) * 2]
+
+
+@pytest.mark.parametrize("level", ["serializable", "read committed"])
+async def test_foreign_keys_hold_for_more_rows_than_their_notes_have_room_for(level):
+    async with three_nodes(level) as (_, one, _):
+        await one.execute(LOAD)
+        await one.execute(
+            "CREATE TABLE c (id INT PRIMARY KEY, t INT REFERENCES t, next INT REFERENCES c ON DELETE CASCADE)"
+        )
+        children = f"INSERT INTO c SELECT g, g, least(g + 200, {ROWS}) FROM generate_series(1, {ROWS}) g"
+        with pytest.raises(ForeignKeyViolationError, match="c_t_fkey"):
+            await one.execute(children.replace("g, g,", "g, g - 1,"))
+        await one.execute(children)
+        await one.execute("DELETE FROM c WHERE id < 400")
+        with pytest.raises(ForeignKeyViolationError):
+            await one.execute("DELETE FROM t WHERE id <= 400")
+        await one.execute(f"DELETE FROM c WHERE id = {ROWS}")
+        await one.execute("DELETE FROM t")
+        assert await one.execute("SELECT count(*) FROM c") == [(0,)]
+
+
+async def test_a_node_that_dies_while_it_stages_leaves_nothing(monkeypatch):
+    async with three_nodes() as (cluster, one, other):
+        victim = await cluster.leader() % 3 + 1
+        staging = at_proposal(monkeypatch, cluster.nodes[victim], StageCommand, 3)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(in_vain, one, LOAD)
+            await staging.wait()
+            await cluster.crash(victim)
+            nursery.cancel_scope.cancel()
+        assert staged_records(cluster)
+        await cluster.start(victim)
+        await trio.sleep(40)
+        assert await other.execute(TOTALS) == [(0, None)]
+        assert not staged_records(cluster)
+
+
+async def test_the_leader_folds_what_a_dead_node_has_committed(monkeypatch):
+    async with three_nodes() as (cluster, one, other):
+        victim = await cluster.leader() % 3 + 1
+        folding = at_proposal(monkeypatch, cluster.nodes[victim], FoldCommand, 2)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(in_vain, one, LOAD)
+            await folding.wait()
+            await cluster.crash(victim)
+            nursery.cancel_scope.cancel()
+        await other.execute(f"UPDATE t SET v = 5 WHERE id = {ROWS}")
+        await other.execute(f"DELETE FROM t WHERE u = {ROWS - 7}")
+        assert staged_records(cluster)
+        assert await other.execute(TOTALS) == [(ROWS - 1, 5)]
+        await cluster.start(victim)
+        await trio.sleep(15)
+        assert not staged_records(cluster)
+        assert await SqlClient(cluster.nodes[victim]).execute(TOTALS) == [(ROWS - 1, 5)]
+
+
+@pytest.mark.parametrize(("kind", "rows"), [(StageCommand, 0), (FoldCommand, ROWS)])
+async def test_a_cancelled_commit_says_what_has_happened(monkeypatch, kind, rows):
+    async with three_nodes() as (cluster, one, other):
+        reached = at_proposal(monkeypatch, cluster.nodes[await cluster.leader() % 3 + 1], kind, 2)
+
+        async def cancel():
+            await reached.wait()
+            one.connection.submit([CancelRequest(one.session_id, one.sequence)])
+
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(cancel)
+            if rows:
+                await one.execute(LOAD)
+            else:
+                with pytest.raises(QueryCanceledError):
+                    await one.execute(LOAD)
+        assert await other.execute("SELECT count(*) FROM t") == [(rows,)]
+
+
+async def test_a_backup_has_all_of_a_transaction_that_is_being_folded(monkeypatch):
+    async with three_nodes() as (cluster, one, _), trio.open_nursery() as nursery:
+        leader = await cluster.leader()
+        folding = at_proposal(monkeypatch, cluster.nodes[leader % 3 + 1], FoldCommand, 2)
+        nursery.start_soon(one.execute, LOAD)
+        await folding.wait()
+        view, _ = await cluster.nodes[leader].copy_state()
+        assert view.tree.count_in(keyspace.STAGED, keyspace.HISTORY) == 0
+        assert view.tree.count_in(keyspace.ROWS, keyspace.INDEXES) == ROWS
