@@ -19,7 +19,7 @@ TOTALS = "SELECT count(*), sum(v) FROM t"
 
 
 @pytest.fixture(autouse=True)
-def small_limits(monkeypatch, autojump_clock):
+def small_limits(monkeypatch):
     for module in ("mvcc.locks", "mvcc.readset", "mvcc.writeset", "transactions.coordinator"):
         monkeypatch.setattr(f"mynode.{module}.MAX_ROW_LOCKS", 160)
     monkeypatch.setattr("mynode.sql.execution.foreign_keys._PORTION", 160)
@@ -70,7 +70,7 @@ async def in_vain(client, sql):
 
 
 @pytest.mark.parametrize("level", ["serializable", "repeatable read", "read committed"])
-async def test_it_sees_its_own_writes_and_others_see_all_or_nothing(level):
+async def test_it_sees_its_own_writes_and_others_see_all_or_nothing(autojump_clock, level):
     async with three_nodes(level) as (_, one, other):
         for sql in ("BEGIN", LOAD, "SAVEPOINT loaded", "DELETE FROM t WHERE id % 2 = 0"):
             await one.execute(sql)
@@ -96,7 +96,7 @@ async def test_it_sees_its_own_writes_and_others_see_all_or_nothing(level):
         assert await one.execute(TOTALS) == [(ROWS, 3 * ROWS)]
 
 
-async def test_it_locks_only_the_table_of_which_it_writes_too_many_rows():
+async def test_it_locks_only_the_table_of_which_it_writes_too_many_rows(autojump_clock):
     async with three_nodes("read committed") as (_, one, other), trio.open_nursery() as nursery:
         for sql in (LOAD, "CREATE TABLE small (id INT PRIMARY KEY)", "BEGIN", "UPDATE t SET v = 1"):
             await one.execute(sql)
@@ -110,7 +110,7 @@ async def test_it_locks_only_the_table_of_which_it_writes_too_many_rows():
         assert await one.execute(TOTALS) == [(ROWS, ROWS + 9)]
 
 
-async def test_two_loads_of_one_table_with_different_keys_both_commit():
+async def test_two_loads_of_one_table_with_different_keys_both_commit(autojump_clock):
     async with three_nodes() as (_, one, other):
         for client, key in ((one, 0), (other, 2_000)):
             await client.execute("BEGIN")
@@ -127,7 +127,7 @@ async def test_two_loads_of_one_table_with_different_keys_both_commit():
 
 
 @pytest.mark.parametrize("level", ["serializable", "read committed"])
-async def test_foreign_keys_hold_for_more_rows_than_their_notes_have_room_for(level):
+async def test_foreign_keys_hold_for_more_rows_than_their_notes_have_room_for(autojump_clock, level):
     async with three_nodes(level) as (_, one, _):
         await one.execute(LOAD)
         await one.execute(
@@ -145,7 +145,7 @@ async def test_foreign_keys_hold_for_more_rows_than_their_notes_have_room_for(le
         assert await one.execute("SELECT count(*) FROM c") == [(0,)]
 
 
-async def test_a_node_that_dies_while_it_stages_leaves_nothing(monkeypatch):
+async def test_a_node_that_dies_while_it_stages_leaves_nothing(autojump_clock, monkeypatch):
     async with three_nodes() as (cluster, one, other):
         victim = await cluster.leader() % 3 + 1
         staging = at_proposal(monkeypatch, cluster.nodes[victim], StageCommand, 3)
@@ -161,7 +161,7 @@ async def test_a_node_that_dies_while_it_stages_leaves_nothing(monkeypatch):
         assert not staged_records(cluster)
 
 
-async def test_the_leader_folds_what_a_dead_node_has_committed(monkeypatch):
+async def test_the_leader_folds_what_a_dead_node_has_committed(autojump_clock, monkeypatch):
     async with three_nodes() as (cluster, one, other):
         victim = await cluster.leader() % 3 + 1
         folding = at_proposal(monkeypatch, cluster.nodes[victim], FoldCommand, 2)
@@ -181,7 +181,7 @@ async def test_the_leader_folds_what_a_dead_node_has_committed(monkeypatch):
 
 
 @pytest.mark.parametrize(("kind", "rows"), [(StageCommand, 0), (FoldCommand, ROWS)])
-async def test_a_cancelled_commit_says_what_has_happened(monkeypatch, kind, rows):
+async def test_a_cancelled_commit_says_what_has_happened(autojump_clock, monkeypatch, kind, rows):
     async with three_nodes() as (cluster, one, other):
         reached = at_proposal(monkeypatch, cluster.nodes[await cluster.leader() % 3 + 1], kind, 2)
 
@@ -199,7 +199,7 @@ async def test_a_cancelled_commit_says_what_has_happened(monkeypatch, kind, rows
         assert await other.execute("SELECT count(*) FROM t") == [(rows,)]
 
 
-async def test_a_backup_has_all_of_a_transaction_that_is_being_folded(monkeypatch):
+async def test_a_backup_has_all_of_a_transaction_that_is_being_folded(autojump_clock, monkeypatch):
     async with three_nodes() as (cluster, one, _), trio.open_nursery() as nursery:
         leader = await cluster.leader()
         folding = at_proposal(monkeypatch, cluster.nodes[leader % 3 + 1], FoldCommand, 2)
@@ -208,3 +208,16 @@ async def test_a_backup_has_all_of_a_transaction_that_is_being_folded(monkeypatc
         view, _ = await cluster.nodes[leader].copy_state()
         assert view.tree.count_in(keyspace.STAGED, keyspace.HISTORY) == 0
         assert view.tree.count_in(keyspace.ROWS, keyspace.INDEXES) == ROWS
+
+
+async def test_a_staged_write_waits_for_a_row_lock(autojump_clock):
+    async with three_nodes("read committed") as (_, one, other):
+        await one.execute("CREATE TABLE long (id INT PRIMARY KEY, s TEXT)")
+        for sql in ("INSERT INTO long VALUES (1, '')", "BEGIN", "SELECT * FROM long FOR UPDATE"):
+            await other.execute(sql)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(one.execute, "UPDATE long SET s = s || repeat('b', 5000)")
+            await trio.sleep(1)
+            await other.execute("UPDATE long SET s = 'a'")
+            await other.execute("COMMIT")
+        assert await one.execute("SELECT left(s, 2), length(s) FROM long") == [("ab", 5001)]

@@ -131,7 +131,7 @@ class StretchCache:
     def _make_room(self, size_bytes: int, began: int) -> bool:
         missing_bytes = self.kept_bytes + size_bytes - self.limit_bytes
         if missing_bytes > 0:
-            for identity, entry in sorted(list(self._entries.items()), key=lambda pair: pair[1].used):  # noqa: C414
+            for identity, entry in sorted(self._entries.copy().items(), key=lambda pair: pair[1].used):
                 if entry.used >= began or missing_bytes <= 0:
                     break
                 self._entries.pop(identity, None)

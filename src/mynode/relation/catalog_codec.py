@@ -297,7 +297,7 @@ def _decode_user_type(fields: _Fields) -> UserType:
     checks = tuple(Check(*check) for check in fields.get("checks", ()))
     base = _decode_user_type(fields["base"]) if "base" in fields else None
     attributes = tuple(
-        ViewColumn(name, _decode_type(type_), *map(_decode_user_type, domain))
+        ViewColumn(name, _decode_type(type_), _decode_user_type(domain[0]) if domain else None)
         for name, type_, *domain in fields.get("attributes", ())
     )
     found = UserType(

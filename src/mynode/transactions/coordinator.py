@@ -27,7 +27,7 @@ consistent view.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Set
+from collections.abc import Callable, Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import chain
@@ -56,7 +56,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenView, Steps, offer, open_view
-from mynode.transactions.gate import fences
+from mynode.transactions.gate import FENCE, fences, implied_locks
 from mynode.transactions.guards import Guard
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
@@ -135,6 +135,7 @@ class Coordinator:
         "_large",
         "_room",
         "_schema",
+        "_unlocked",
         "keeps_view",
         "level",
         "locks",
@@ -161,6 +162,8 @@ class Coordinator:
         self._large: Set[bytes] = frozenset()
         self._room = MAX_ROW_LOCKS
         """See `needs_of`."""
+        self._unlocked: dict[bytes, bytes | None] = {}
+        """The writes whose locks were left to the gate."""
         self._schema: SchemaGuard | None = None
         self._final: Transaction | None = None
         if level is not Level.SERIALIZABLE:
@@ -230,7 +233,7 @@ class Coordinator:
             written = transaction.writes.written_since(savepoint)
             is_plain = self._is_plain(statement, written)
             if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(written):
-                return self._without_locks(statement, answer, mark)
+                return self._without_locks(statement, answer, mark, written)
             if statement.notes.skips and not reads_exactly and self.level is Level.SERIALIZABLE:
                 reads_exactly = True  # The rows that a scan reads ahead are those that other workers take next.
                 transaction.writes.rollback_to(savepoint)
@@ -246,7 +249,7 @@ class Coordinator:
                 if not (is_plain and needs.large):
                     raise
                 self._keep_count(needs)  # Two loads of one table both want all of it, but may well have other keys.
-                return self._without_locks(statement, answer, mark)
+                return self._without_locks(statement, answer, mark, {})
             if isinstance(granted, Busy):
                 transaction.writes.rollback_to(savepoint)
                 busy.update(granted.keys)
@@ -254,7 +257,7 @@ class Coordinator:
             if granted is None or self._is_valid(statement, needs, granted, restarts):
                 break
             if is_plain and not self.move_to(granted):
-                return self._without_locks(statement, answer, mark)
+                return self._without_locks(statement, answer, mark, {} if needs.large else written)
             transaction.writes.rollback_to(savepoint)
             if not self._may_restart(needs, granted):
                 raise self._why_not(work, needs, granted)
@@ -301,8 +304,11 @@ class Coordinator:
             return (yield from self._advisory.view_of_grant())
         return granted
 
-    def _without_locks(self, statement: Transaction, answer: tuple[T] | SqlError, mark: int) -> T:
+    def _without_locks(
+        self, statement: Transaction, answer: tuple[T] | SqlError, mark: int, written: Mapping[bytes, bytes | None]
+    ) -> T:
         """Leave the statement to the gate and to validation."""
+        self._unlocked.update(written)
         self.locks.release_to(mark)
         self.transaction.reads.add_all(statement.reads)
         if isinstance(answer, SqlError):
@@ -429,7 +435,11 @@ class Coordinator:
         A large transaction is staged first, so that it holds no fence meanwhile. It always waits.
         """
         writes = self.transaction.writes
-        staged = (yield from stage(writes)) if needs_staging(writes) else None
+        staged: Staged | Outcome | None = None
+        if needs_staging(writes):  # The gate will not see these keys.
+            implied = implied_locks(sorted(self._unlocked.items()), ())
+            yield from self.locks.acquire({key: modes for key, modes in implied.items() if key[:1] != FENCE})
+            staged = yield from stage(writes)
         if not isinstance(staged, Staged | None):
             return staged
         final = yield from self.final()

@@ -49,8 +49,8 @@ def needs_staging(writes: WriteSet) -> bool:
 def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     """Stage the rows and index entries. An outcome means that this failed; so does an error."""
     staging = entries = 0
-    portions = _portions(writes.chunks(ROWS, COUNTERS) or (), min(STAGED_ENTRY_BYTES, writes.room_bytes))
-    for portion in chain.from_iterable(map(_in_pieces, portions)):
+    found = _portions(writes.chunks(ROWS, COUNTERS) or (), min(STAGED_ENTRY_BYTES, writes.room_bytes))
+    for portion in chain.from_iterable(map(_in_pieces, found)):
         outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, portion))
         if not isinstance(outcome, Committed):
             return outcome

@@ -145,6 +145,7 @@ class CollectorActor:
             for staging, version in stalled:
                 if _not_past_transactions(version + 1, answers) > version:
                     await self._propose(StageCommand(staging, 0, ()))
+                    self._swept = -1
 
     def _expired(self, *, is_idle: bool) -> Version:
         """The newest version that could be the watermark, if no transaction needed an older one."""

@@ -15,7 +15,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, TypeAlias
 
 from msgspec.structs import astuple
 
@@ -188,7 +188,8 @@ def encode(record: Summary | Distribution) -> bytes:
 
 
 def _fields(record: bytes) -> tuple[Any, ...]:
-    return cast("tuple[Any, ...]", decode_record(record))
+    fields: tuple[Any, ...] = decode_record(record)
+    return fields
 
 
 def summary_record(source: Source, key: bytes) -> bytes | None:

@@ -16,9 +16,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from sys import maxsize
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import KeysFunction, PairsFunction, RowsFunction
@@ -256,7 +257,7 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunct
                 has_match = has_match or bool(matches)
                 if kind is JoinKind.FULL:
                     for *pair, number in matches:
-                        table.matched[cast(int, number)] = True
+                        table.matched[_ordinal(number)] = True
                         joined.append(tuple(pair))
                 else:
                     joined += matches
@@ -283,7 +284,7 @@ def _unmatched(numbered: Spool[Row], matched: bytearray, left_width: int) -> Ite
     """The right rows of a full join that have no partner."""
     nulls = (None,) * left_width
     for batch in numbered.batches():
-        yield [(*nulls, *row[:-1]) for row in batch if not matched[cast(int, row[-1])]]
+        yield [(*nulls, *row[:-1]) for row in batch if not matched[_ordinal(row[-1])]]
 
 
 def _portions(partners: Iterable[Row]) -> Iterable[list[Row]]:
@@ -368,3 +369,7 @@ def lookup_joined(
             yield joined
 
     return run
+
+
+def _ordinal(value: object) -> int:
+    return value if isinstance(value, int) else unreachable("a right row of a full join ends with its ordinal")

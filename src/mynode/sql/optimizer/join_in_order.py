@@ -80,4 +80,6 @@ def _looked_up(
 
 
 def _joined(join: plan.Join) -> plan.LookupJoin | None:
-    return join.condition and lookup_join(replace(join, rows=estimated_rows(join)), join.condition)
+    if join.condition is None:
+        return None
+    return lookup_join(replace(join, rows=estimated_rows(join)), join.condition)

@@ -102,4 +102,4 @@ def _copied(source: plan.QueryNode, scan: plan.Scan) -> plan.QueryNode:
     table = replace(scan, table_columns=tuple(columns.values()), computed=tuple(computed))
     table = replace(table, path=None, access=plan.FullScan(), settled=(), search=None, is_ordered=False, reverse=False)
     whole = without_index(source)
-    return use_index(plan.Filter(table, *renamed(whole.condition))) if isinstance(whole, plan.Filter) else table
+    return use_index(plan.Filter(table, renamed(whole.condition)[0])) if isinstance(whole, plan.Filter) else table

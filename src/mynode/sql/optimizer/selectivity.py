@@ -121,7 +121,7 @@ def passing_share(conditions: Iterable[Expression], *nodes: plan.QueryNode) -> f
     ranges: dict[Expression, tuple[KnownColumn, list[str], list[Expression]]] = {}
     for condition in conditions:
         test = comparison(condition)
-        column = test and known(test.operand, nodes)
+        column = None if test is None else known(test.operand, nodes)
         if test is None or column is None:
             share *= _share_of_other(condition, nodes)
         elif test.operator == IS_NULL:

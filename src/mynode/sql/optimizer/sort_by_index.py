@@ -43,7 +43,7 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(scan, plan.Scan):
         return node
     path = scan.path or primary_path(scan.table)
-    ordered = path and _ordered_by(scan, path, node.keys)
+    ordered = None if path is None else _ordered_by(scan, path, node.keys)
     if scan.search is not None:  # It returns the rows in the order of the table.
         ordered = ordered if ordered is not None and ordered.path is None else None
     elif ordered is None and isinstance(below, plan.Filter) and below.kept:

@@ -72,9 +72,12 @@ def fits(own: Index | ForeignKey, table: Table, wanted: Index | ForeignKey, pare
     """Whether a part of a partition can stand for a part of its parent."""
     if type(own) is not type(wanted) or len(own.columns) != len(wanted.columns):
         return False
-    if isinstance(own, Index) and isinstance(wanted, Index):  # noqa: SIM102
-        if wanted.is_constraint > own.is_constraint or wanted.is_primary > own.is_primary:
-            return False
+    if (
+        isinstance(own, Index)
+        and isinstance(wanted, Index)
+        and (wanted.is_constraint > own.is_constraint or wanted.is_primary > own.is_primary)
+    ):
+        return False
     return _definition(own, table) == _definition(wanted, parent)
 
 

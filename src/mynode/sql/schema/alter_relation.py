@@ -69,7 +69,9 @@ def alter_relation(statement: ast.AlterRelation, tables: TableNames) -> plan.Mov
 def _with_default(view: View, action: ast.SetDefault) -> View:
     table, columns = view.as_table, list(view.columns)
     ordinal = find_column(table, action.column.name, action.column.position)
-    text = action.default and (with_stored_default(table.columns[ordinal], action.default).default or "NULL")
+    text = None
+    if action.default is not None:
+        text = with_stored_default(table.columns[ordinal], action.default).default or "NULL"
     columns[ordinal] = replace(columns[ordinal], default=text)
     return replace(view, columns=tuple(columns))
 

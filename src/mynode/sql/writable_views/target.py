@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from mynode.base.errors import OperationRefusedError
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import CheckOptionViolationError, FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.relation.schema import Table, View
@@ -142,7 +143,7 @@ class _Through(Target):
                 condition = binder.condition(level.where, "WHERE") if level.where and with_conditions else None
                 pending = binder.take_pending()
                 row = [
-                    row[at] if at is not None else binder.bind(_as_subquery(item)).column  # type: ignore[union-attr]
+                    row[at] if at is not None else _column_of(binder.bind(_as_subquery(item)))
                     for item, at in zip(level.items, level.ordinals, strict=True)
                 ]
             row = [replace(each, name=known.name) for each, known in zip(row, level.view.columns, strict=True)]
@@ -203,3 +204,7 @@ def _required(condition: Expression, view: View, table: Table, row: Sequence[Pla
     types = (BOOLEAN, *(column.type for column in row))
     function = Function("check_option", types, BOOLEAN, require, strict=False, takes_context=True)
     return Call(function, (condition, *map(ColumnValue, row)))
+
+
+def _column_of(value: Expression) -> PlanColumn:
+    return value.column if isinstance(value, ColumnValue) else unreachable("a sub-query is bound as a column")

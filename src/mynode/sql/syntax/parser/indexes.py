@@ -61,7 +61,8 @@ def parse_exclusion(cursor: Cursor) -> tuple[ast.CreateIndex, tuple[str, ...]]:
     """`EXCLUDE [USING name] (column WITH operator, ...) [INCLUDE (...)] [WHERE (condition)]`."""
     position = cursor.advance().position
     method = _parse_method(cursor) if cursor.accept("USING") else "btree"
-    columns, operators = [], []
+    columns: list[ast.IndexColumn] = []
+    operators: list[str] = []
     while cursor.accept("," if columns else "("):
         columns.append(_parse_index_column(cursor))
         cursor.expect("WITH")
