@@ -237,7 +237,7 @@ IDLE_HOLD_S: Final = 3_600
 COLLECT_INTERVAL_S: Final = 5
 """How often the leader looks for garbage."""
 COLLECT_STEP_LEAVES: Final = 256
-"""The leaves that one step of collection or compaction reads or drops. That takes about 10 ms."""
+"""The leaves that one step of collection or compaction reads or drops."""
 
 # --- memory ---------------------------------------------------------------------------------------------------------
 MIN_MEMORY_BYTES: Final = 256 * MIB

@@ -55,7 +55,7 @@ class ReadSet:
             self._grow(len(key))
 
     def add_keys(self, keys: Sequence[bytes]) -> None:
-        """Like `add_key` for each of these keys of one table. If the set has overflowed, their range stands for them."""
+        """Like `add_key` for these keys of one table. Once the set is coarse, their range stands for them."""
         if self._is_coarse:
             self.add_range(min(keys), max(keys) + b"\0")
         elif table_of(keys[0]) not in self.whole:

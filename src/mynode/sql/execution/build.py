@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence, Set
 from copy import copy
 from dataclasses import replace
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never, cast
+from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
@@ -410,7 +410,9 @@ class Builder:
 
     def measured(self, operator: Operator, node: plan.QueryNode) -> Operator:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
-        return cast(Operator, measured(operator, node)) if self._measures else operator
+        either: Any = measured(operator, node) if self._measures else operator  # Vectors have a length, like rows.
+        chosen: Operator = either
+        return chosen
 
     def _fresh(self) -> Builder:
         """A builder for more operators of the same statement, which may be built while it runs."""
