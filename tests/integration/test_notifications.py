@@ -2,7 +2,6 @@
 
 import struct
 from contextlib import asynccontextmanager, closing
-from functools import partial
 from random import Random
 
 import pytest
@@ -14,7 +13,6 @@ from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterV
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.mvcc.keyspace import MACHINE, NOTIFICATIONS
-from mynode.raft.config import RaftConfig
 from mynode.verification.simulation.in_process import InProcessCluster
 from tests.support.sql_sessions import SessionDatabase
 
@@ -111,9 +109,9 @@ async def test_concurrent_commits_keep_all_their_notifications(nursery, autojump
 
 @pytest.mark.parametrize("fault", ["crash", "snapshot", "cut off", "overflow"])
 async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_clock, monkeypatch, fault):
-    monkeypatch.setattr("mynode.node.node.RaftConfig", partial(RaftConfig, follower_patience_ticks=40))
     monkeypatch.setattr("mynode.actors.auxiliary.errands.LEADERLESS_S", 1 if fault == "cut off" else 100)
-    async with sessions(nursery, checkpoint_entries=4, segment_bytes=1024) as (cluster, (sender, listener, _)):
+    options = {"checkpoint_entries": 4, "segment_bytes": 1024, "follower_patience_ticks": 40}
+    async with sessions(nursery, **options) as (cluster, (sender, listener, _)):
         node = await pid_of(listener) // 32768 + 1
         await run(listener, "LISTEN a")
         if fault == "crash":

@@ -130,15 +130,16 @@ def _long_pauses(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 @pytest.mark.parametrize(
     ("settings", "timeout_s", "is_done"),
     [
-        ([], None, False),
+        ([], None, True),
+        ([], 30, False),
         ([], 100, True),
         (["SET statement_timeout = '3min'"], None, True),
         (["SET statement_timeout = 0"], None, True),
         (["SET statement_timeout = '50s'"], None, False),
         (["SET statement_timeout = '50s'"], 100, False),
-        (["SET statement_timeout = 0", "RESET statement_timeout"], None, False),
+        (["SET statement_timeout = '50s'", "RESET statement_timeout"], None, True),
         (["BEGIN", "SET LOCAL statement_timeout = 0"], None, True),
-        (["BEGIN", "SET LOCAL statement_timeout = 0", "ROLLBACK"], None, False),
+        (["SET statement_timeout = '50s'", "BEGIN", "SET LOCAL statement_timeout = 0", "ROLLBACK"], None, False),
     ],
 )
 async def test_a_long_statement_has_the_time_that_was_asked_for(
@@ -158,7 +159,7 @@ async def test_a_long_statement_has_the_time_that_was_asked_for(
 async def test_a_transaction_gives_its_time_to_each_statement(autojump_clock: MockClock) -> None:
     async with running(1) as (_, client):
         with pytest.raises(QueryCanceledError, match="statement timeout"):
-            await client.in_transaction(lambda session: session.execute(MINUTE))
+            await client.in_transaction(lambda session: session.execute(MINUTE), timeout=30)
         await client.in_transaction(lambda session: session.execute(MINUTE + " "), timeout=100)
 
 

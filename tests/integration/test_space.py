@@ -42,9 +42,9 @@ async def test_an_idle_cluster_returns_space_once_the_history_has_expired_and_th
         await client.execute("ALTER SYSTEM SET history_retention = '60s'")
         assert await client.execute("SHOW history_retention") == [("1min",)]
         await client.execute(LOAD)
+        past = f"SELECT sum(length(body)) FROM t AS OF SYSTEM TIME {version(cluster)}"
         await client.execute("UPDATE t SET body = body || 'y' WHERE id > 25")
         await client.execute("DELETE FROM t WHERE id < 10")
-        past = f"SELECT sum(length(body)) FROM t AS OF SYSTEM TIME {version(cluster) - 2}"
         await client.execute("DROP TABLE t")
         await trio.sleep(55)
         await client.execute("VACUUM FULL")
