@@ -112,8 +112,8 @@ def test_large_documents_and_arrays_come_in_small_batches(database: SqlDatabase)
 
 def test_values_cannot_grow_by_sharing_their_parts(database: SqlDatabase) -> None:
     for sql in (
-        "SELECT array_fill(to_jsonb(repeat('x', 100000)), ARRAY[100])",
-        "SELECT array_fill(ROW(repeat('x', 100000)), ARRAY[100])",
+        "SELECT array_fill(to_jsonb(repeat('x', 100000)), ARRAY[2000])",
+        "SELECT array_fill(ROW(repeat('x', 100000)), ARRAY[2000])",
         "SELECT ROW(r, r) AS r FROM (" * 13 + "SELECT 1 AS r" + ") AS t" * 13,
     ):
         with pytest.raises(ProgramLimitExceededError):

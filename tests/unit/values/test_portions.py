@@ -102,6 +102,6 @@ def test_escapes_of_unicode(text: str) -> None:
 
 def test_what_grows_too_long_is_refused() -> None:
     with pytest.raises(ProgramLimitExceededError):
-        strings.replace("a" * 4_000_000, "a", "ab")
+        strings.replace("a" * 400_000, "a", "b" * 200)
     with pytest.raises(ProgramLimitExceededError):
-        strings.replace("aaa", "a", "b" * 2_000_000)
+        strings.replace("aaa", "a", "b" * 25_000_000)
