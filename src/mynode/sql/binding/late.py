@@ -1,4 +1,4 @@
-"""The doors to subjects that a node imports on first use: routines, inverted indexes, and others.
+"""The packages that a node imports on first use: routines, inverted indexes, and others.
 
 They use the engine, so they are layers above it; but statements also need them. Every such call goes through one of
 the names below. Search for `routines.`, for example, to find them all.
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from mynode.sql.partitions import api as partitions
     from mynode.sql.policies import api as policies
     from mynode.sql.ranges import api as ranges
-    from mynode.sql.routines import door as routines
+    from mynode.sql.routines import api as routines
     from mynode.sql.text_search import api as text_search
     from mynode.sql.writable_views import api as writable_views
 else:
@@ -48,7 +48,7 @@ else:
     materialized = LateModule("mynode.sql.materialized.api", "materialized views")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
-    routines = LateModule("mynode.sql.routines.door", "functions and triggers")
+    routines = LateModule("mynode.sql.routines.api", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")
 """While a statement is planned: the calls of routines that were bound, also those in views, defaults and checks."""

@@ -8,5 +8,5 @@ the rows that were written.
     SELECT f(a) FROM t   resolution ─► invocation ─► plpgsql/ ─► frames  statements with variables as parameters
     UPDATE t SET …       changes ─► triggers ─► invocation
 
-`door` lists everything that the engine uses. `activation` holds what all routines of one statement share.
+`api` lists everything that the engine uses. `activation` holds what all routines of one statement share.
 """
