@@ -46,7 +46,7 @@ class FakeConnection:
 
 
 class FakePorts:
-    """The doors of an imagined node."""
+    """The services of an imagined node."""
 
     def __init__(self, node: FakeNode) -> None:
         self._node = node

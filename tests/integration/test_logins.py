@@ -232,14 +232,14 @@ async def test_strangers_cannot_watch(node: Node) -> None:
 
 
 async def test_a_user_postgres_that_is_dropped_during_its_login(node: Node, transport: EmbeddedTransport) -> None:
-    door, caller = logins.Logins(transport.sessions), Caller("elsewhere", is_here=False)
+    checker, caller = logins.Logins(transport.sessions), Caller("elsewhere", is_here=False)
     async with connect(node.certified("mynode")) as client:
         await client.execute("CREATE USER postgres PASSWORD 'known'")
-        verifier = await door.admit(caller, "postgres")
+        verifier = await checker.admit(caller, "postgres")
         await client.execute("DROP USER postgres")
     assert isinstance(verifier, Verifier)
     with pytest.raises(InvalidPasswordError):
-        await door.name_of(caller, "postgres", verifier)
+        await checker.name_of(caller, "postgres", verifier)
 
 
 async def test_a_restarted_node_does_not_trust_its_old_roles() -> None:

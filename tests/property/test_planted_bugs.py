@@ -1,4 +1,4 @@
-"""The simulation finds planted bugs outside Raft: in storage, machine, sessions, locks, client and front doors.
+"""The simulation finds planted bugs outside Raft: in storage, machine, sessions, locks, client and protocols.
 
 Bugs in Raft are in `tests/property/test_raft_mutants.py`. `make planted` prints how many seeds each bug here
 takes. No test relies on what a particular seed does, since any change of timing changes that.
@@ -331,7 +331,7 @@ BUGS = {
         ),
         Bug("a COMMIT without an answer counts as rolled back", Session, "_result_after", "statement.is_sent", "False"),
     ],
-    "front doors": [
+    "protocols": [
         Bug("all connections share a session id", PostgresSession, "__init__", "random.randbytes(16)", "bytes(16)"),
         Bug("a script is not a transaction", PostgresConnection, "_query", "number == len(statements)", "True"),
         Bug("a pipeline is not a transaction", PostgresConnection, "_execute", "self._exchange.sync_follows()", "True"),

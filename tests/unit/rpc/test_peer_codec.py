@@ -66,7 +66,7 @@ def test_a_message_comes_out_as_it_went_in(message: PeerMessage) -> None:
     ("asked", "refusal"),
     [
         ((64, 5, b"statement"), (67, 5, "UNFIT")),
-        ((69, b"proposal", (b"area",)), (70, b"proposal", 0)),
+        ((69, b"proposal", (b"range",)), (70, b"proposal", 0)),
         ((71, b"claimant", (b"key",), False, 0), (72, b"claimant", 3, (), 0)),
     ],
 )
