@@ -64,4 +64,4 @@ async def main(calls_each: int, seed: int) -> None:
 
 if __name__ == "__main__":
     numbers = [int(argument) for argument in sys.argv[1:]]
-    trio.run(main, *[*numbers, *[3, 1][len(numbers) :]])
+    trio.run(main, *numbers, *[3, 1][len(numbers) :])

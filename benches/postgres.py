@@ -29,8 +29,14 @@ SOURCE: Final = Path(__file__).resolve().parent.parent / "src"
 POSTGRESQL: Final = "PostgreSQL"
 MYNODE: Final = "MyNode"
 WORKLOADS: Final = (
-    *("select-only:1", "select-only:16", "simple-update:1", "simple-update:16", "tpcb-like:16"),
-    *("oltp_insert:64", "oltp_read_only:16", "oltp_read_write:16"),
+    "select-only:1",
+    "select-only:16",
+    "simple-update:1",
+    "simple-update:16",
+    "tpcb-like:16",
+    "oltp_insert:64",
+    "oltp_read_only:16",
+    "oltp_read_write:16",
 )
 SYSBENCH_ROWS: Final = 50_000
 _POSTGRES_USER: Final = "postgres" if os.geteuid() == 0 else None

@@ -33,9 +33,14 @@ def generate(target: Path) -> None:
     descriptors = target / "descriptors.py"
     subprocess.run(
         [
-            *(sys.executable, "-m", "grpc_tools.protoc", f"-I{PROTOS}"),
-            *(f"--python_betterproto2_out={target}", f"--python_betterproto2_opt={OPTIONS}"),
-            *(f"--descriptor_set_out={descriptors}", "--include_imports"),
+            sys.executable,
+            "-m",
+            "grpc_tools.protoc",
+            f"-I{PROTOS}",
+            f"--python_betterproto2_out={target}",
+            f"--python_betterproto2_opt={OPTIONS}",
+            f"--descriptor_set_out={descriptors}",
+            "--include_imports",
             *sources,
         ],
         env=environment,

@@ -19,9 +19,9 @@ from mynode.testing.cluster import real_cluster
 HERE = Path(__file__).resolve().parent
 PYTHON = HERE.parents[1] / ".venv-applications" / "bin" / "python"
 PROGRAMS = (
-    *("django", "alembic", "sqlmodel", "peewee", "celery", "optuna"),
-    *("procrastinate", "langgraph", "apscheduler", "yoyo", "pg_dump", "failover"),
-)
+    "django", "alembic", "sqlmodel", "peewee", "celery", "optuna",
+    "procrastinate", "langgraph", "apscheduler", "yoyo", "pg_dump", "failover",
+)  # fmt: skip
 TIMEOUT_S = 300
 
 

@@ -122,11 +122,11 @@ def run(client: Client, url: str) -> Outcome:
     with TemporaryDirectory() as directory:
         report = Path(directory) / "report.xml"
         command = [
-            *(PYTHON, "-m", "pytest", "-q", "-rfE", "--tb=short", "-p", "no:cacheprovider"),
-            *("-p", "no:warnings", "--confcutdir=.", f"--junit-xml={report}"),
+            PYTHON, "-m", "pytest", "-q", "-rfE", "--tb=short", "-p", "no:cacheprovider",
+            "-p", "no:warnings", "--confcutdir=.", f"--junit-xml={report}",
             *(option.format(url=url) for option in client.options),
             file.name,
-        ]
+        ]  # fmt: skip
         environment = {**os.environ, "MYNODE_URL": f"postgresql{url}"}
         done = subprocess.run(command, cwd=file.parent, env=environment, check=False)
         suite = ElementTree.parse(report).getroot()[0]

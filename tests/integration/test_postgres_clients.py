@@ -468,8 +468,7 @@ async def test_psql_runs_several_statements_as_one(url: str) -> None:
 
 
 DESCRIBING = (
-    *(
-        r"\d",
+    r"\d",
         r"\d author",
         r"\d+ book",
         r"\d numbers",
@@ -478,9 +477,8 @@ DESCRIBING = (
         r"\di",
         r"\dv",
         r"\ds",
-    ),
-    *(r"\df", r"\dn", r"\l", r"\du", r"\dT", r"\dd", r"\dp", r"\db", r"\dx", r"\sv numbers", r"\dt pg_catalog.pg_am"),
-)
+    r"\df", r"\dn", r"\l", r"\du", r"\dT", r"\dd", r"\dp", r"\db", r"\dx", r"\sv numbers", r"\dt pg_catalog.pg_am",
+)  # fmt: skip
 
 
 @pytest.mark.skipif(shutil.which("psql") is None, reason="needs psql: apt install postgresql-client")

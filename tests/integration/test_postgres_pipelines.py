@@ -166,7 +166,11 @@ async def test_an_error_in_an_explicit_transaction_leaves_it_failed(client: Clie
     ]
     assert await client.ask(run("SELECT 1", "SELECT 2")) == ["25P02", "ZE"]
     assert await client.ask(run("ROLLBACK TO s", "SELECT count(*) FROM t", "COMMIT")) == [
-        *("ROLLBACK", "1", "SELECT 1", "COMMIT", "ZI")
+        "ROLLBACK",
+        "1",
+        "SELECT 1",
+        "COMMIT",
+        "ZI",
     ]
 
 
@@ -206,8 +210,21 @@ async def test_portions_keep_their_place(client: Client) -> None:
     requests = run("SELECT 8", "SELECT 9") + parse(three) + execute(max_rows=2) + go_on() + run("SELECT 10")
     twice = execute() + go_on()
     assert await client.ask(requests + parse("SELECT 11") + twice) == [
-        *("8", "SELECT 1", "9", "SELECT 1", "1", "2", "s", "3", "SELECT 1", "10", "SELECT 1"),
-        *("11", "SELECT 1", "SELECT 0", "ZI"),
+        "8",
+        "SELECT 1",
+        "9",
+        "SELECT 1",
+        "1",
+        "2",
+        "s",
+        "3",
+        "SELECT 1",
+        "10",
+        "SELECT 1",
+        "11",
+        "SELECT 1",
+        "SELECT 0",
+        "ZI",
     ]
 
 
@@ -215,7 +232,15 @@ async def test_a_setting_counts_for_the_parameters_that_follow(client: Client) -
     zone = "SELECT set_config('timezone', 'Asia/Tokyo', false)"
     noon = parse("SELECT $1 = '2024-01-01 03:00Z'::TIMESTAMPTZ", "", 1184) + execute("2024-01-01 12:00")
     assert await client.ask(run("SELECT 1", "SELECT 2", zone) + noon) == [
-        *("1", "SELECT 1", "2", "SELECT 1", "Asia/Tokyo", "SELECT 1", "t", "SELECT 1", "ZI")
+        "1",
+        "SELECT 1",
+        "2",
+        "SELECT 1",
+        "Asia/Tokyo",
+        "SELECT 1",
+        "t",
+        "SELECT 1",
+        "ZI",
     ]
 
 
@@ -351,18 +376,31 @@ async def test_the_client_that_keeps_too_much_is_sent_away(sessions: SessionPort
 COPY_IN = message(b"C", b"Sc\0") + parse("COPY t FROM stdin", "c") + execute(statement="c")
 """The name keeps others from running it again without data."""
 EXTENDED = [
-    *(
-        parse("SELECT 1"),
-        parse("SELEC 1"),
-        parse("SELECT $1::INTEGER", "s"),
-        parse("COMMIT"),
-        parse("BEGIN"),
-        parse(""),
-    ),
-    *(execute(), execute("x", statement="s"), execute("5", statement="s", portal="p", max_rows=1, describes=True)),
-    *(go_on(), go_on("p"), message(b"C", b"Ss\0"), message(b"C", b"Pp\0"), message(b"D", b"Ss\0"), message(b"H")),
-    *(message(b"B", b"\0s\0\0\1"), message(b"E", b"\0"), message(b"P", b"caf\xe9\0\0"), message(b"D", b"?"), COPY_DONE),
-    *(run("INSERT INTO t VALUES (1)"), run("SELECT 1/0"), run("ROLLBACK"), run("DEALLOCATE ALL"), run("SAVEPOINT a")),
+    parse("SELECT 1"),
+    parse("SELEC 1"),
+    parse("SELECT $1::INTEGER", "s"),
+    parse("COMMIT"),
+    parse("BEGIN"),
+    parse(""),
+    execute(),
+    execute("x", statement="s"),
+    execute("5", statement="s", portal="p", max_rows=1, describes=True),
+    go_on(),
+    go_on("p"),
+    message(b"C", b"Ss\0"),
+    message(b"C", b"Pp\0"),
+    message(b"D", b"Ss\0"),
+    message(b"H"),
+    message(b"B", b"\0s\0\0\1"),
+    message(b"E", b"\0"),
+    message(b"P", b"caf\xe9\0\0"),
+    message(b"D", b"?"),
+    COPY_DONE,
+    run("INSERT INTO t VALUES (1)"),
+    run("SELECT 1/0"),
+    run("ROLLBACK"),
+    run("DEALLOCATE ALL"),
+    run("SAVEPOINT a"),
     *(COPY_IN + message(b"d", row) + end for row in (b"7\n", b"x\n") for end in (COPY_DONE, FAIL)),
     run("COPY t TO stdout"),
 ]

@@ -69,7 +69,9 @@ INTERFERING = [
     (
         "CREATE " + TRIGGER_FUNCTION.format("f"),
         "CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()",
-        *("DROP FUNCTION f", "2BP01", "42883"),
+        "DROP FUNCTION f",
+        "2BP01",
+        "42883",
     ),
     ("CREATE SCHEMA s", "CREATE TABLE s.x (a INTEGER)", "DROP SCHEMA s", "2BP01", "3F000"),
     ("CREATE ROLE r", "GRANT SELECT ON t TO r", "DROP ROLE r", "2BP01", "42704"),

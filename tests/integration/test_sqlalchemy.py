@@ -117,7 +117,11 @@ async def test_the_schema_is_reflected(url: str) -> None:
             book = reflected.tables["book"]
             assert [column.name for column in book.columns] == [column.name for column in Book.__table__.columns]
             assert [str(column.type) for column in book.columns] == [
-                *("INTEGER", "VARCHAR", "DOUBLE PRECISION", "ARRAY", "INTEGER"),
+                "INTEGER",
+                "VARCHAR",
+                "DOUBLE PRECISION",
+                "ARRAY",
+                "INTEGER",
             ]
             assert {key.target_fullname for key in book.foreign_keys} == {"author.id"}
             assert [index.name for index in book.indexes] == ["by_title"]

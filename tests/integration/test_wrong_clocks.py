@@ -1,4 +1,4 @@
-"""Clocks that are hours off, on a cluster of real actors in virtual time: the past, now() and batched commits stay right."""
+"""Clocks that are hours off, on real actors in virtual time: the past, now() and batched commits stay right."""
 
 from __future__ import annotations
 

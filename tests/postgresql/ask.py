@@ -142,33 +142,27 @@ def number_template(random: Random) -> str:
 
 
 _DATES: Final = (
-    *(
-        "{y:04}-{m:02}-{d:02}",
+    "{y:04}-{m:02}-{d:02}",
         "{y:04}/{m}/{d}",
         "{m}/{d}/{y:04}",
         "{m:02}-{d:02}-{y:04}",
         "{m}/{d}/{s:02}",
         "{m}.{d}.{y:04}",
-    ),
-    *(
-        "{y:04}{m:02}{d:02}",
+    "{y:04}{m:02}{d:02}",
         "{s:02}{m:02}{d:02}",
         "{n} {d}, {y:04}",
         "{d} {n} {y:04}",
         "{d}-{n}-{y:04}",
         "{y:04}-{n}-{d}",
-    ),
-    *("{d}-{n}-{s:02}", "Sat, {d} {n} {y:04}", "J24{d:02}1{m:02}", "{y:04}.{d:03}", "{n} {y:04}", "{y:04} {m} {d}"),
-)
+    "{d}-{n}-{s:02}", "Sat, {d} {n} {y:04}", "J24{d:02}1{m:02}", "{y:04}.{d:03}", "{n} {y:04}", "{y:04} {m} {d}",
+)  # fmt: skip
 _TIMES: Final = (
-    *(
-        "",
-        " {h:02}:{i:02}:{s:02}",
-        "T{h:02}:{i:02}:{s:02}.123456",
-        " {h}:{i:02}",
-        " {m}:{i:02} pm",
-        " {h:02}{i:02}{s:02}",
-    ),
+    "",
+    " {h:02}:{i:02}:{s:02}",
+    "T{h:02}:{i:02}:{s:02}.123456",
+    " {h}:{i:02}",
+    " {m}:{i:02} pm",
+    " {h:02}{i:02}{s:02}",
     " at {h:02}:{i:02}:{s:02}.1234567",
 )
 _ZONES: Final = (
@@ -187,9 +181,8 @@ _ZONES: Final = (
     " Japan",
 )
 _UNITS: Final = (
-    *("microseconds", "milliseconds", "second", "minute", "hour", "day", "week", "month", "quarter", "year", "decade"),
-    *(
-        "century",
+    "microseconds", "milliseconds", "second", "minute", "hour", "day", "week", "month", "quarter", "year", "decade",
+    "century",
         "millennium",
         "dow",
         "doy",
@@ -201,8 +194,7 @@ _UNITS: Final = (
         "mins",
         "qtr",
         "nosuch",
-    ),
-)
+)  # fmt: skip
 
 
 def time_text(random: Random) -> str:
@@ -237,13 +229,13 @@ def time_function(random: Random) -> str:
 
 
 _INTERVAL_UNITS: Final = (
-    *("year", "years", "mon", "mons", "month", "week", "days", "d", "hours", "h", "min", "m", "s", "secs", "ms", "us"),
-    *("decade", "century", "mil", "microsecondsago", "qtr", "foo"),
-)
+    "year", "years", "mon", "mons", "month", "week", "days", "d", "hours", "h", "min", "m", "s", "secs", "ms", "us",
+    "decade", "century", "mil", "microsecondsago", "qtr", "foo",
+)  # fmt: skip
 _INTERVAL_FIELDS: Final = (
-    *("", "", "", "YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND", "SECOND(2)", "YEAR TO MONTH", "DAY TO HOUR"),
-    *("DAY TO MINUTE", "DAY TO SECOND(1)", "HOUR TO MINUTE", "HOUR TO SECOND", "MINUTE TO SECOND"),
-)
+    "", "", "", "YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND", "SECOND(2)", "YEAR TO MONTH", "DAY TO HOUR",
+    "DAY TO MINUTE", "DAY TO SECOND(1)", "HOUR TO MINUTE", "HOUR TO SECOND", "MINUTE TO SECOND",
+)  # fmt: skip
 
 
 def some_amount(random: Random) -> str:
@@ -288,9 +280,9 @@ def some_interval(random: Random) -> str:
 
 
 _OF_INTERVALS: Final = (
-    *("YYYY", "YY", "Y,YYY", "CC", "MM", "DDD", "DD", "HH24", "HH12", "HH", "MI", "SS", "SSSS", "MS", "US", "FF3"),
-    *("AM", "p.m.", "Month", "TZ"),
-)
+    "YYYY", "YY", "Y,YYY", "CC", "MM", "DDD", "DD", "HH24", "HH12", "HH", "MI", "SS", "SSSS", "MS", "US", "FF3",
+    "AM", "p.m.", "Month", "TZ",
+)  # fmt: skip
 
 
 def some_clock(random: Random) -> str:

@@ -41,8 +41,8 @@ SQL = (
     "DELETE FROM {t} WHERE id = {a}",
     "DELETE FROM {t} WHERE id <= {a}",
     "DELETE FROM {t} USING t0 AS o WHERE {t}.r = o.id AND o.u = {a}",
-    *("BEGIN", "BEGIN", "COMMIT", "COMMIT", "ROLLBACK"),
-)
+    "BEGIN", "BEGIN", "COMMIT", "COMMIT", "ROLLBACK",
+)  # fmt: skip
 
 foreign_keys = st.tuples(
     st.sampled_from(("r", "s")),

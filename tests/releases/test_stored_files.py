@@ -131,8 +131,10 @@ def test_old_definitions_do_not_depend_on_the_session(tmp_path: Path) -> None:
     with closing(mynode.connect(f"file:{unpacked('306218a', 'embedded-killed', tmp_path)}", autocommit=True)) as old:
         cursor = old.cursor()
         for statement in (
-            *("CREATE SCHEMA other", "CREATE TABLE other.book (author INTEGER)"),
-            *("SET search_path = other, public", "SET timezone = 'Asia/Tokyo'"),
+            "CREATE SCHEMA other",
+            "CREATE TABLE other.book (author INTEGER)",
+            "SET search_path = other, public",
+            "SET timezone = 'Asia/Tokyo'",
             "INSERT INTO defaults (id) VALUES (2)",
             "SELECT count(DISTINCT noon), (SELECT count(*) FROM totals) FROM defaults",
         ):

@@ -26,11 +26,11 @@ from mynode.testing.database import running_node
 
 REQUIRES = " requires:"
 _MODULES = (
-    *("mynode", "mynode.dbapi", "mynode.dbapi.errors", "mynode.trio", "mynode.config"),
-    *("mynode.client.result", "mynode.client.rows", "mynode.client.status", "mynode.client.transport"),
-    *("mynode.base.errors", "mynode.base.sql_errors", "mynode.base.address"),
-    *("mynode.testing.cluster", "mynode.testing.database", "mynode.testing.pytest_plugin"),
-)
+    "mynode", "mynode.dbapi", "mynode.dbapi.errors", "mynode.trio", "mynode.config",
+    "mynode.client.result", "mynode.client.rows", "mynode.client.status", "mynode.client.transport",
+    "mynode.base.errors", "mynode.base.sql_errors", "mynode.base.address",
+    "mynode.testing.cluster", "mynode.testing.database", "mynode.testing.pytest_plugin",
+)  # fmt: skip
 _NODE_ROUTES = ("/health/live", "/health/ready", "/status", "/metrics")
 
 

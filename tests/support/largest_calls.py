@@ -51,8 +51,7 @@ from mynode.values.types import (
 )
 
 _REPEATED: Final = (
-    *(
-        "a",
+    "a",
         "é",
         "\U0001f600",
         "\u0301\u0323",
@@ -69,14 +68,13 @@ _REPEATED: Final = (
         "%1$s",
         "\\",
         "'",
-    ),
-    *('"', "\\0041", "\\101", "f0", "Y", "Month ", "=", "\u3042", "\ufb03", "ß", "1/", "- "),
-)
+    '"', "\\0041", "\\101", "f0", "Y", "Month ", "=", "\u3042", "\ufb03", "ß", "1/", "- ",
+)  # fmt: skip
 """What long texts are made of."""
 _WORDS: Final = (
-    *("", "a", "b", "aa", "%a%b", "a_", "UTF8", "LATIN1", "hex", "base64", "escape", "NFC", "NFKD", "day", "epoch"),
-    *("YYYY-MM-DD", "FM9,999.9", "Europe/Oslo", "\\", "-1.5e3", "2026-01-02 03:04"),
-)
+    "", "a", "b", "aa", "%a%b", "a_", "UTF8", "LATIN1", "hex", "base64", "escape", "NFC", "NFKD", "day", "epoch",
+    "YYYY-MM-DD", "FM9,999.9", "Europe/Oslo", "\\", "-1.5e3", "2026-01-02 03:04",
+)  # fmt: skip
 _DIGITS: Final = "(repeat('7', 16383) || '.' || repeat('3', 16383))::NUMERIC"
 # Long documents are read in steps of the same length as these, and would take seconds.
 _DOCUMENTS: Final = (
@@ -99,8 +97,8 @@ _VALUES: Final[dict[SqlType, tuple[str, ...]]] = {
     OID: ("23::OID", "4294967295::OID"),
     CHAR_BYTE: ('''\'a\'::"char"''',),
     NUMERIC: (
-        *("0.0", "2.5", "1e16383", "1e-16383", "'NaN'::NUMERIC", "5999.9", "1e1000", "-0.5", "3000000000.0"),
-        *(_DIGITS, _DIGITS, f"1 / {_DIGITS}", "('0.' || repeat('3', 16383))::NUMERIC", "1 + 1.5e-16000"),
+        "0.0", "2.5", "1e16383", "1e-16383", "'NaN'::NUMERIC", "5999.9", "1e1000", "-0.5", "3000000000.0",
+        _DIGITS, _DIGITS, f"1 / {_DIGITS}", "('0.' || repeat('3', 16383))::NUMERIC", "1 + 1.5e-16000",
     ),
     FLOAT: ("0.0::FLOAT", "1e308::FLOAT", "1e-308::FLOAT", "'nan'::FLOAT", "709.5::FLOAT", "-0.5::FLOAT"),
     DATE: ("DATE '0001-01-01'", "DATE '9999-12-31'"),
@@ -110,7 +108,7 @@ _VALUES: Final[dict[SqlType, tuple[str, ...]]] = {
     TIMETZ: ("TIMETZ '23:59:59.999999-12'",),
     INTERVAL: ("INTERVAL '0'", "INTERVAL '-1 us'", "INTERVAL '-178000 years 1 day'", "INTERVAL '900000000 days'"),
     UUID: ("UUID 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'",),
-}
+}  # fmt: skip
 
 
 _CAST: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in (*SAME_AS_TEXT, SMALLINT, REAL))

@@ -41,8 +41,11 @@ LONGEST_PAUSE_S: Final = 0.5
 time, from `FIRST_PAUSE_S` to `LONGEST_PAUSE_S`."""
 
 _WORTH_ANOTHER_RUN: Final = (
-    *(SerializationFailureError, ConnectionFailedError),
-    *(NoQuorumError, NodeBusyError, ShuttingDownError),
+    SerializationFailureError,
+    ConnectionFailedError,
+    NoQuorumError,
+    NodeBusyError,
+    ShuttingDownError,
 )
 
 

@@ -24,8 +24,8 @@ Report: TypeAlias = dict[str, Any]
 
 TIMEOUT_S: Final = 3
 COLUMNS: Final = (
-    *("address", "node", "role", "term", "leader", "commit", "applied", "lag", "log", "records", "sessions", "up"),
-)
+    "address", "node", "role", "term", "leader", "commit", "applied", "lag", "log", "records", "sessions", "up",
+)  # fmt: skip
 
 
 def show_status(addresses: str, *, as_json: bool, token_file: Path | None = None) -> int:

@@ -42,8 +42,12 @@ NUMBER: Final = TypeObject(
 )
 DATETIME: Final = TypeObject(
     "DATETIME",
-    *("date", "timestamp without time zone", "timestamp with time zone"),
-    *("time without time zone", "time with time zone", "interval"),
+    "date",
+    "timestamp without time zone",
+    "timestamp with time zone",
+    "time without time zone",
+    "time with time zone",
+    "interval",
 )
 ROWID: Final = TypeObject("ROWID")
 

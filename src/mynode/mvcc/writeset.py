@@ -51,9 +51,9 @@ class WriteSet:
     """
 
     __slots__ = (
-        *("_full_bytes", "_new_keys", "_size_bytes", "_sorted_keys", "_spilled", "_undo", "_undo_bytes"),
-        *("files", "room_bytes", "spill", "values"),
-    )
+        "_full_bytes", "_new_keys", "_size_bytes", "_sorted_keys", "_spilled", "_undo", "_undo_bytes",
+        "files", "room_bytes", "spill", "values",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.files: TemporaryFiles | None = None

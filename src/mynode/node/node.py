@@ -666,7 +666,10 @@ class Node:
             raise ShuttingDownError("the node is stopping, or too busy to report its status")
         raft, raft_log, machine = await raft_reply.wait(), await log_reply.wait(), await machine_reply.wait()
         return status_report(
-            *(self._identity, raft, raft_log, machine),
+            self._identity,
+            raft,
+            raft_log,
+            machine,
             find_address=self._links.address,
             sessions=self.front.session_count,
             uptime_ms=round(1000 * (self._surroundings.monotonic() - self._started_s)),

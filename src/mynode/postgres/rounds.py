@@ -53,9 +53,9 @@ class Codec:
     """
 
     __slots__ = (
-        *("_columns", "_encoders", "_opening"),
-        *("before", "decoders", "formats", "head", "rest_bytes", "tail", "tells_columns", "types"),
-    )
+        "_columns", "_encoders", "_opening",
+        "before", "decoders", "formats", "head", "rest_bytes", "tail", "tells_columns", "types",
+    )  # fmt: skip
 
     def __init__(self, before: bytes, *, tells_columns: bool) -> None:
         self.before, self.tells_columns = before, tells_columns

@@ -37,9 +37,9 @@ class Line:
     """
 
     __slots__ = (
-        *("back", "connection", "context", "descriptor", "is_polled", "is_running"),
-        *("received", "reply", "rounds", "unsent"),
-    )
+        "back", "connection", "context", "descriptor", "is_polled", "is_running",
+        "received", "reply", "rounds", "unsent",
+    )  # fmt: skip
 
     def __init__(self, descriptor: int, connection: ClientConnection, rounds: Rounds) -> None:
         self.descriptor, self.connection, self.rounds = descriptor, connection, rounds

@@ -182,7 +182,12 @@ def _decode_view(fields: _Fields) -> View:
     )
     uses = tuple(ViewUse(*use) for use in fields["uses"])
     return View(
-        *(fields["name"], columns, fields["query"], uses, fields.get("comment"), fields.get("schema", PUBLIC)),
+        fields["name"],
+        columns,
+        fields["query"],
+        uses,
+        fields.get("comment"),
+        fields.get("schema", PUBLIC),
         **_decode_access(fields),
         options=fields.get("options", ()),
         triggers=decode_triggers(fields.get("triggers")),

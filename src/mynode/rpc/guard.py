@@ -102,8 +102,11 @@ class Guard:
                     self._check(method, stream, request)
                 await answer(stream, request)
             except (
-                *(NotProvenError, InsufficientPrivilegeError),
-                *(ProtocolViolationError, WrongIncarnationError, GRPCError),
+                NotProvenError,
+                InsufficientPrivilegeError,
+                ProtocolViolationError,
+                WrongIncarnationError,
+                GRPCError,
             ) as error:
                 self._log(method.route, stream.peer.addr(), error)
                 bounded(stream).connection.hang_up()

@@ -151,8 +151,14 @@ def encode_request(request: SessionRequest) -> bytes:
     match request:
         case StatementRequest():
             item: list[object] = [
-                *(request.session_id, request.sequence, _EXECUTE, request.sql, request.parameters),
-                *(request.timeout_ms, request.is_retry, request.floor),
+                request.session_id,
+                request.sequence,
+                _EXECUTE,
+                request.sql,
+                request.parameters,
+                request.timeout_ms,
+                request.is_retry,
+                request.floor,
             ]
             if request.more:
                 item[2], item[4] = _REPEAT, (request.parameters, *request.more)

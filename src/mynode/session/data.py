@@ -114,8 +114,14 @@ class SessionRegistry:
         """The columns and rows of `pg_stat_statements`."""
         return "query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
             (
-                *(each.text, each.calls, each.errors, 1000 * each.total_s, 1000 * each.least_s),
-                *(1000 * each.most_s, 1000 * each.total_s / max(each.calls, 1), each.rows),
+                each.text,
+                each.calls,
+                each.errors,
+                1000 * each.total_s,
+                1000 * each.least_s,
+                1000 * each.most_s,
+                1000 * each.total_s / max(each.calls, 1),
+                each.rows,
             )
             for each in self.statistics.all()
             if each.calls

@@ -312,7 +312,11 @@ class Runner:
         shares_ids = is_plain and transaction.notes.is_optimistic
         transaction.take_id = None if shares_ids else numbers.take_id
         return ExecutionContext(
-            *(transaction, parameters, now, self._random, self.now),
+            transaction,
+            parameters,
+            now,
+            self._random,
+            self.now,
             numbers=numbers,
             settings=self.data,
             deferral=None if block is None else block.deferral,

@@ -52,9 +52,21 @@ class TransactionBlock:
     """
 
     __slots__ = (
-        *("_end", "_savepoints", "can_time_out", "status", "transaction", "has_snapshot", "holds_view"),
-        *("coordinator", "deferral", "is_read_only", "isolation", "now", "number", "settings"),
-    )
+        "_end",
+        "_savepoints",
+        "can_time_out",
+        "coordinator",
+        "deferral",
+        "has_snapshot",
+        "holds_view",
+        "is_read_only",
+        "isolation",
+        "now",
+        "number",
+        "settings",
+        "status",
+        "transaction",
+    )  # fmt: skip
 
     def __init__(self, number: int, *, is_read_only: bool, now: datetime, settings: Settings) -> None:
         self.number = number

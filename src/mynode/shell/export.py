@@ -324,7 +324,8 @@ async def _read_schema(session: Session) -> _Schema:
         }
     tables = [
         _table(
-            *(name, identities),
+            name,
+            identities,
             [row[1:] for row in columns if row[0] == oid],
             [row[1:] for row in constraints if row[0] == oid],
         )

@@ -103,12 +103,23 @@ _PreparedKey: TypeAlias = tuple[
 """Like `_PlannedKey`, plus the Python types of the parameter values."""
 
 _READ_ONLY: Final = (
-    *(ast.Query, ast.Explain, ast.ShowTables, ast.ShowColumns, ast.ShowIndexes),
-    *(ast.Maintain, ast.SetConstraints, ast.QueryOfMaterialized),
+    ast.Query,
+    ast.Explain,
+    ast.ShowTables,
+    ast.ShowColumns,
+    ast.ShowIndexes,
+    ast.Maintain,
+    ast.SetConstraints,
+    ast.QueryOfMaterialized,
 )
 _SKIPS_UNREAD: Final = (
-    *(plan.CreateIndex, plan.DropIndex, plan.CreateSchema, plan.DropSchema),
-    *(plan.CreateSequence, plan.ChangeTypes, plan.Move),
+    plan.CreateIndex,
+    plan.DropIndex,
+    plan.CreateSchema,
+    plan.DropSchema,
+    plan.CreateSequence,
+    plan.ChangeTypes,
+    plan.Move,
 )
 """If IF [NOT] EXISTS makes such a plan skip something, it reads no record that would show the reason."""
 
@@ -530,7 +541,14 @@ def _plan(
     calls_writer = any(routine.volatility == "v" for routine, _ in calls)
     writes = calls_writer or bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
     return _Planned(
-        *(_result_columns(node), parameters.types(), used, views, assumptions, needs_literals, needs, execute),
+        _result_columns(node),
+        parameters.types(),
+        used,
+        views,
+        assumptions,
+        needs_literals,
+        needs,
+        execute,
         insert_all=cache(partial(builder.insert_all, node)),
         uses_routines=builder.uses_routines,
         writes=writes and not (isinstance(node, plan.Explain) and not node.options.analyze),

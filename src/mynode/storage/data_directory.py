@@ -217,8 +217,11 @@ def read_identity(disk: Disk) -> Identity:
 
 def _encode(identity: Identity) -> bytes:
     lines = (
-        *(_FIRST_LINE, f"format {FORMAT_VERSION}"),
-        *(f"node {identity.node_id}", f"cluster {identity.cluster_id}", f"incarnation {identity.incarnation}"),
+        _FIRST_LINE,
+        f"format {FORMAT_VERSION}",
+        f"node {identity.node_id}",
+        f"cluster {identity.cluster_id}",
+        f"incarnation {identity.incarnation}",
     )
     content = "".join(f"{line}\n" for line in lines).encode("ascii")
     return content + f"crc32c {google_crc32c.value(content):08x}\n".encode("ascii")

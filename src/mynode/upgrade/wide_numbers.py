@@ -31,16 +31,16 @@ _WIDE_CASTS: Final = {"int2": "int8", "int4": "int8", "float4": "float8"}
 """Casts that are written as calls."""
 _NARROW_RESULTS: Final = frozenset(
     (
-        *("ascii", "bit_length", "char_length", "character_length", "get_bit", "get_byte", "length", "min_scale"),
-        *("num_nonnulls", "num_nulls", "octet_length", "position", "scale", "strpos", "width_bucket"),
+        "ascii", "bit_length", "char_length", "character_length", "get_bit", "get_byte", "length", "min_scale",
+        "num_nonnulls", "num_nulls", "octet_length", "position", "scale", "strpos", "width_bucket",
     )
-)
+)  # fmt: skip
 _FOLLOW_ARGUMENTS: Final = frozenset(
     (
-        *("abs", "bit_and", "bit_or", "bit_xor", "coalesce", "gcd", "greatest", "lcm", "least", "max", "min", "mod"),
-        *("nullif", "to_hex"),
+        "abs", "bit_and", "bit_or", "bit_xor", "coalesce", "gcd", "greatest", "lcm", "least", "max", "min", "mod",
+        "nullif", "to_hex",
     )
-)
+)  # fmt: skip
 """The functions whose result depends on the width of their arguments."""
 _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _ARITHMETIC: Final = frozenset(("+", "-", "*", "/", "%", "&", "|", "#"))

@@ -290,10 +290,10 @@ VECTORS: Final = (INT2VECTOR, OIDVECTOR)
 INTEGERS: Final = (SMALLINT, INTEGER, BIGINT)
 """The integer types, from narrowest to widest."""
 FIRST_STORED_TYPES: Final = (
-    *(BOOLEAN, *INTEGERS, NUMERIC, REAL, FLOAT, TEXT, VARCHAR, BPCHAR),
-    *(BYTEA, DATE, TIMESTAMP, TIMESTAMPTZ, TIME, TIMETZ, INTERVAL, UUID, OID, NAME, CHAR_BYTE, JSON, JSONB, JSONPATH),
+    BOOLEAN, *INTEGERS, NUMERIC, REAL, FLOAT, TEXT, VARCHAR, BPCHAR,
+    BYTEA, DATE, TIMESTAMP, TIMESTAMPTZ, TIME, TIMETZ, INTERVAL, UUID, OID, NAME, CHAR_BYTE, JSON, JSONB, JSONPATH,
     INET,
-)
+)  # fmt: skip
 """The types that nodes of every format know."""
 STORED_TYPES: Final = (*FIRST_STORED_TYPES, CIDR, MACADDR, BIT, VARBIT, TID)
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
@@ -594,7 +594,9 @@ INT4RANGE: Final = range_type("int4range", 3904, 3905, INTEGER, ("int4multirange
 INT8RANGE: Final = range_type("int8range", 3926, 3927, BIGINT, ("int8multirange", 4536, 6157))
 DATERANGE: Final = range_type("daterange", 3912, 3913, DATE, ("datemultirange", 4535, 6155))
 RANGES: Final = (
-    *(INT4RANGE, INT8RANGE, DATERANGE),
+    INT4RANGE,
+    INT8RANGE,
+    DATERANGE,
     range_type("numrange", 3906, 3907, NUMERIC, ("nummultirange", 4532, 6151)),
     range_type("tsrange", 3908, 3909, TIMESTAMP, ("tsmultirange", 4533, 6152)),
     range_type("tstzrange", 3910, 3911, TIMESTAMPTZ, ("tstzmultirange", 4534, 6153)),

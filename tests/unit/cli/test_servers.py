@@ -13,9 +13,9 @@ from mynode.cli import servers, subcommands
 from mynode.testing.cluster import free_addresses
 
 UNWANTED = {
-    *("typer", "pydantic", "rich", "prometheus_client", "re2", "google.protobuf", "cryptography", "starlette"),
-    *("http.client", "xml", "lzma", "mynode.console", "mynode.shell", "mynode.testing"),
-}
+    "typer", "pydantic", "rich", "prometheus_client", "re2", "google.protobuf", "cryptography", "starlette",
+    "http.client", "xml", "lzma", "mynode.console", "mynode.shell", "mynode.testing",
+}  # fmt: skip
 MAX_DATACLASSES = 110
 """Each takes about 15 kB and a millisecond to define. `Frozen` is much cheaper."""
 UNTIL_THE_FORK = """

@@ -50,7 +50,7 @@ def test_the_first_words_decide(sql: str, word: StatementKind) -> None:
     assert kind_of(sql) is word
 
 
-_PIECES = [*("commit", "end", "rollback", "abort", "begin", "to", "work", "transaction", "savepoint", "release", "set")]
+_PIECES = ["commit", "end", "rollback", "abort", "begin", "to", "work", "transaction", "savepoint", "release", "set"]
 _texts = st.lists(st.sampled_from([*_PIECES, "a", " ", "\n", "--", "/*", "*/", ";", "'", '"', "("]), max_size=8)
 
 

@@ -22,13 +22,11 @@ CONDITIONS = (
     "body @> jsonb_build_object('k', to_jsonb(string_to_array($1, ' ')))",
     "pairs ?| string_to_array($1, ' ')",
     *(f"words @@ replace($1, ' ', '{between}')::tsquery" for between in ("&", "|", ":*<->", "&!", "|!")),
-    *(
-        "s LIKE '%' || $1",
-        "s ILIKE replace($1, 'e', '_') || '%'",
-        "s ~* replace($1, ' ', '+|^')",
-        "s % $1",
-        "left($1, 9) <% s",
-    ),
+    "s LIKE '%' || $1",
+    "s ILIKE replace($1, 'e', '_') || '%'",
+    "s ~* replace($1, ' ', '+|^')",
+    "s % $1",
+    "left($1, 9) <% s",
 )
 
 

@@ -72,8 +72,14 @@ def test_deferred_triggers_fire_at_commit_unless_their_rows_are_undone(database,
         "CREATE TABLE later (id integer)",
         "CREATE FUNCTION copy_id() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM put(NEW.id); RETURN NULL; END'",
         "CREATE CONSTRAINT TRIGGER c AFTER INSERT ON later INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION copy_id()",
-        *("BEGIN", "INSERT INTO later VALUES (1)", "SET CONSTRAINTS c IMMEDIATE", "SET CONSTRAINTS c DEFERRED"),
-        *("SAVEPOINT s", "INSERT INTO later VALUES (2)", "ROLLBACK TO s", "INSERT INTO later VALUES (3)"),
+        "BEGIN",
+        "INSERT INTO later VALUES (1)",
+        "SET CONSTRAINTS c IMMEDIATE",
+        "SET CONSTRAINTS c DEFERRED",
+        "SAVEPOINT s",
+        "INSERT INTO later VALUES (2)",
+        "ROLLBACK TO s",
+        "INSERT INTO later VALUES (3)",
         "DO 'BEGIN INSERT INTO later VALUES (4); RAISE division_by_zero; EXCEPTION WHEN OTHERS THEN END'",
     ):
         session.execute(sql)
@@ -88,7 +94,9 @@ def test_deferred_triggers_fire_at_commit_unless_their_rows_are_undone(database,
 
 def test_a_definer_lends_its_privileges_only_for_the_call(database, session):
     for sql in (
-        *("CREATE ROLE keeper", "CREATE USER ada", "GRANT ALL ON t TO keeper"),
+        "CREATE ROLE keeper",
+        "CREATE USER ada",
+        "GRANT ALL ON t TO keeper",
         "CREATE FUNCTION lend() RETURNS text SECURITY DEFINER RETURN put(1) || current_user || session_user",
         "ALTER FUNCTION lend OWNER TO keeper",
     ):

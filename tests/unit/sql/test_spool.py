@@ -58,9 +58,22 @@ def test_a_reader_sees_rows_that_are_added_meanwhile():
 
 def test_values_come_back_exactly():
     row = (
-        *(Decimal("1.50"), -0.0, date(1, 1, 1), datetime(2026, 1, 1, tzinfo=UTC), ZonedTime(1, tzinfo=UTC), b"\0"),
-        *(Interval(1, -30, 5), UUID(int=7), Json("1 "), Jsonb("[1.0]"), Inet.of(bytes(4), 8), ObjectId(1, "t")),
-        *(Record(("a",), (timedelta(1),)), ((1, None), (2, 3)), 2**70, "\U0001f600"),
+        Decimal("1.50"),
+        -0.0,
+        date(1, 1, 1),
+        datetime(2026, 1, 1, tzinfo=UTC),
+        ZonedTime(1, tzinfo=UTC),
+        b"\0",
+        Interval(1, -30, 5),
+        UUID(int=7),
+        Json("1 "),
+        Jsonb("[1.0]"),
+        Inet.of(bytes(4), 8),
+        ObjectId(1, "t"),
+        Record(("a",), (timedelta(1),)),
+        ((1, None), (2, 3)),
+        2**70,
+        "\U0001f600",
     )
     with spilling(0), filled(Memory(), [row, (NAN, (math.nan,), Deferred(CardinalityError("two rows")))]) as spool:
         assert spool.spills

@@ -116,8 +116,24 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
     type_ = type_from_text(name)
     assert type_ is not None
     for text in (
-        *("", "7", "-0", "-0.00", "-0.50", "007.10", "1_0", "32768", "9" * 19, "1\x002", "\u0661", "\ud800", "1."),
-        *("2020-02-29", "2021-02-29", "0000-01-01", "2020-01-01 24:00:00", "2020-01-01 01:02:03.45"),
+        "",
+        "7",
+        "-0",
+        "-0.00",
+        "-0.50",
+        "007.10",
+        "1_0",
+        "32768",
+        "9" * 19,
+        "1\x002",
+        "\u0661",
+        "\ud800",
+        "1.",
+        "2020-02-29",
+        "2021-02-29",
+        "0000-01-01",
+        "2020-01-01 24:00:00",
+        "2020-01-01 01:02:03.45",
     ):
         single = outcome(lambda text=text: [None, parse_text(text, type_)])
         assert outcome(partial(parse_texts, [None, text], type_)) == single

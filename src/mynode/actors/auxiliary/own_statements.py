@@ -20,7 +20,10 @@ async def run_own_statement(
     """Run a statement that returns no rows, as the superuser. Returns its error, if it fails."""
     request = StatementRequest(
         random.randbytes(16),
-        *(1, sql, (), 1000 * DEFAULT_STATEMENT_TIMEOUT_S),
+        1,
+        sql,
+        (),
+        1000 * DEFAULT_STATEMENT_TIMEOUT_S,
         is_retry=False,
         floor=0,
         state=SessionState(Settings({DATABASE: database, **WITHOUT_LIMITS, **settings})).encoded(),

@@ -148,10 +148,10 @@ def _text(data: bytes) -> str:
 
 
 _PROHIBITED: Final = (
-    *(stringprep.in_table_a1, stringprep.in_table_c21_c22, stringprep.in_table_c3, stringprep.in_table_c4),
-    *(stringprep.in_table_c5, stringprep.in_table_c6, stringprep.in_table_c7, stringprep.in_table_c8),
+    stringprep.in_table_a1, stringprep.in_table_c21_c22, stringprep.in_table_c3, stringprep.in_table_c4,
+    stringprep.in_table_c5, stringprep.in_table_c6, stringprep.in_table_c7, stringprep.in_table_c8,
     stringprep.in_table_c9,
-)
+)  # fmt: skip
 
 
 def _prepared(password: str) -> str:

@@ -98,9 +98,9 @@ from mynode.values.types import BOOLEAN, OID, RECORD, REGTYPE, TEXT, UNKNOWN, Ca
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
 _CASTS: Final = (
-    *("bool", "bytea", "date", "float4", "float8", "int2", "int4", "int8"),
-    *("cidr", "inet", "name", "oid", "numeric", "text", "timestamptz", "uuid", "varchar"),
-)
+    "bool", "bytea", "date", "float4", "float8", "int2", "int4", "int8",
+    "cidr", "inet", "name", "oid", "numeric", "text", "timestamptz", "uuid", "varchar",
+)  # fmt: skip
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
 
 
@@ -122,10 +122,10 @@ class Binder:
     """
 
     __slots__ = (
-        *("_calls", "_ids", "_outer", "_parameters"),
-        *("_plan_query", "_previous", "_results", "_scope"),
-        *("aggregates_in", "bare_columns", "direct_arguments", "groupings", "in_aggregate", "outer_calls", "windows"),
-    )
+        "_calls", "_ids", "_outer", "_parameters",
+        "_plan_query", "_previous", "_results", "_scope",
+        "aggregates_in", "bare_columns", "direct_arguments", "groupings", "in_aggregate", "outer_calls", "windows",
+    )  # fmt: skip
 
     def __init__(
         self,

@@ -85,15 +85,20 @@ _MIXED: Final[Sequence[tuple[Sequence[SqlType], Sequence[str]]]] = (
 """Types that PostgreSQL's operators mix without a cast, and these operators."""
 _KEYWORD_VALUES: Final = frozenset(
     (
-        *("current_catalog", "current_date", "current_role", "current_time", "current_timestamp", "current_user"),
-        *("localtime", "localtimestamp", "session_user"),
+        "current_catalog", "current_date", "current_role", "current_time", "current_timestamp", "current_user",
+        "localtime", "localtimestamp", "session_user",
     )
-)
+)  # fmt: skip
 _KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
 _OF_RELATIONS: Final = frozenset(
     (
-        *("currval", "nextval", "setval"),
-        *("pg_indexes_size", "pg_relation_size", "pg_table_size", "pg_total_relation_size"),
+        "currval",
+        "nextval",
+        "setval",
+        "pg_indexes_size",
+        "pg_relation_size",
+        "pg_table_size",
+        "pg_total_relation_size",
     )
 )
 _TRIMS: Final = {"btrim": "BOTH", "ltrim": "LEADING", "rtrim": "TRAILING", "trim": "BOTH"}

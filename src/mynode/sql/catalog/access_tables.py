@@ -69,8 +69,17 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
     for role in _roles(objects):
         until = None if role.valid_until is None else datetime.fromisoformat(role.valid_until)
         yield (
-            *(role.name, role.is_superuser, role.inherits, role.creates_roles, role.creates_databases, role.can_login),
-            *(role.is_superuser, -1, role.is_superuser or role.bypasses_policies, until, role.id),
+            role.name,
+            role.is_superuser,
+            role.inherits,
+            role.creates_roles,
+            role.creates_databases,
+            role.can_login,
+            role.is_superuser,
+            -1,
+            role.is_superuser or role.bypasses_policies,
+            until,
+            role.id,
             _config(objects, Scope(role.id, EVERY_DATABASE)),
         )
 
@@ -135,8 +144,14 @@ def _table_privileges(objects: CatalogObjects) -> Iterator[Row]:
             grantee = "PUBLIC" if grant.role == EVERYBODY else objects.role_name(grant.role)
             for letter, may_pass_on in letters(grant.privileges):
                 yield (
-                    *(owner, grantee, catalog.database_name, on.schema, on.name, PRIVILEGES[letter]),
-                    *("YES" if may_pass_on else "NO", "YES" if letter == "r" else "NO"),
+                    owner,
+                    grantee,
+                    catalog.database_name,
+                    on.schema,
+                    on.name,
+                    PRIVILEGES[letter],
+                    "YES" if may_pass_on else "NO",
+                    "YES" if letter == "r" else "NO",
                 )
 
 
@@ -157,11 +172,13 @@ def _usage_privileges(objects: CatalogObjects) -> Iterator[Row]:
         for grant in (Grant(on.owner, "U*"), *on.grants):
             if "U" in grant.privileges:
                 yield (
-                    *(
-                        objects.role_name(on.owner),
-                        "PUBLIC" if grant.role == EVERYBODY else objects.role_name(grant.role),
-                    ),
-                    *(catalog.database_name, sequence.schema, sequence.name, "SEQUENCE", "USAGE"),
+                    objects.role_name(on.owner),
+                    "PUBLIC" if grant.role == EVERYBODY else objects.role_name(grant.role),
+                    catalog.database_name,
+                    sequence.schema,
+                    sequence.name,
+                    "SEQUENCE",
+                    "USAGE",
                     "YES" if "U*" in grant.privileges else "NO",
                 )
 

@@ -53,16 +53,30 @@ _FIRST_CAST: Final = 14_000
 _FIRST_OPERATOR: Final = 15_500
 
 _OPERATOR_CLASSES: Final = (
-    *((1978, "int4_ops", 1976, 23, True), (1979, "int2_ops", 1976, 21, True), (1981, "oid_ops", 1989, 26, True)),
-    *((3122, "date_ops", 434, 1082, True), (3123, "float8_ops", 1970, 701, True), (3124, "int8_ops", 1976, 20, True)),
-    *((3125, "numeric_ops", 1988, 1700, True), (3126, "text_ops", 1994, 25, True)),
-    *((3127, "timestamptz_ops", 434, 1184, True), (3128, "timestamp_ops", 434, 1114, True)),
-    *((4217, "text_pattern_ops", 2095, 25, False), (4218, "varchar_pattern_ops", 2095, 25, False)),
-    *((4219, "bpchar_pattern_ops", 2097, 1042, False), (10000, "array_ops", 397, 2277, True)),
-    *((10003, "bool_ops", 424, 16, True), (10004, "bpchar_ops", 426, 1042, True), (10006, "bytea_ops", 428, 17, True)),
-    *((10007, "char_ops", 429, 18, True), (10012, "float4_ops", 1970, 700, True), (10028, "name_ops", 1994, 19, True)),
-    *((10044, "varchar_ops", 1994, 25, False), (10065, "uuid_ops", 2968, 2950, True)),
-    *((10076, "range_ops", 3901, 3831, True), (10080, "multirange_ops", 4199, 4537, True)),
+    (1978, "int4_ops", 1976, 23, True),
+    (1979, "int2_ops", 1976, 21, True),
+    (1981, "oid_ops", 1989, 26, True),
+    (3122, "date_ops", 434, 1082, True),
+    (3123, "float8_ops", 1970, 701, True),
+    (3124, "int8_ops", 1976, 20, True),
+    (3125, "numeric_ops", 1988, 1700, True),
+    (3126, "text_ops", 1994, 25, True),
+    (3127, "timestamptz_ops", 434, 1184, True),
+    (3128, "timestamp_ops", 434, 1114, True),
+    (4217, "text_pattern_ops", 2095, 25, False),
+    (4218, "varchar_pattern_ops", 2095, 25, False),
+    (4219, "bpchar_pattern_ops", 2097, 1042, False),
+    (10000, "array_ops", 397, 2277, True),
+    (10003, "bool_ops", 424, 16, True),
+    (10004, "bpchar_ops", 426, 1042, True),
+    (10006, "bytea_ops", 428, 17, True),
+    (10007, "char_ops", 429, 18, True),
+    (10012, "float4_ops", 1970, 700, True),
+    (10028, "name_ops", 1994, 19, True),
+    (10044, "varchar_ops", 1994, 25, False),
+    (10065, "uuid_ops", 2968, 2950, True),
+    (10076, "range_ops", 3901, 3831, True),
+    (10080, "multirange_ops", 4199, 4537, True),
 )
 """The operator classes of B-trees: oid, name, family, type, and whether it is the default for the type."""
 _CLASS_OF_NAME: Final = {name: oid for oid, name, *_ in _OPERATOR_CLASSES}
@@ -155,8 +169,16 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
         change = "v" if function.volatile else "s" if function.takes_context else "i"
         types = Vector(type_.oid for type_ in function.parameters)
         yield (
-            *(oids[key], function.name, "f", function.strict, bool(function.columns), change, len(types)),
-            *(function.result.oid, types, function.name),
+            oids[key],
+            function.name,
+            "f",
+            function.strict,
+            bool(function.columns),
+            change,
+            len(types),
+            function.result.oid,
+            types,
+            function.name,
         )
     for key, aggregate in aggregates.items():
         types = Vector(type_.oid for type_ in _parameters(aggregate))
@@ -201,8 +223,17 @@ def _casts(_: CatalogObjects) -> Iterator[Row]:
 def _databases(objects: CatalogObjects) -> Iterator[Row]:
     for database in objects.catalog.databases.values():
         yield (
-            *(FIRST_DATABASE_OID + database.id, database.name, database.owner, _UTF8, "c", True, -1, 1663),
-            *("C", "C.UTF-8", access_list(database, objects)),
+            FIRST_DATABASE_OID + database.id,
+            database.name,
+            database.owner,
+            _UTF8,
+            "c",
+            True,
+            -1,
+            1663,
+            "C",
+            "C.UTF-8",
+            access_list(database, objects),
         )
 
 

@@ -106,15 +106,18 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
         value = value and stored_text(value, table)
         default, generation = (value, None) if column.generated is None else (None, value)
         yield (
-            *(*_of(catalog, key), column.name, number, default, _yes(not column.not_null)),
-            *(*_type_columns(catalog, column.type), *_identity_columns(column)),
-            *(
-                "NEVER" if generation is None else "ALWAYS",
-                generation,
-                _yes(table is not None or column.name in _writable(catalog, key)),
-                str(number),
-                "NO",
-            ),
+            *_of(catalog, key),
+            column.name,
+            number,
+            default,
+            _yes(not column.not_null),
+            *_type_columns(catalog, column.type),
+            *_identity_columns(column),
+            "NEVER" if generation is None else "ALWAYS",
+            generation,
+            _yes(table is not None or column.name in _writable(catalog, key)),
+            str(number),
+            "NO",
             *(_NOTHING if column.domain is None else _of_type(catalog, column.domain.oid, column.domain.name)),
             *(_NOTHING if column.collation is None else (catalog.database_name, PG_CATALOG, column.collation)),
         )

@@ -69,18 +69,22 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
         of, kind = relation.of, relation.kind
         table = of if isinstance(of, Table) and kind in "rm" else None
         yield (
-            *(
-                relation.oid,
-                relation.name,
-                objects.schemas[relation.schema],
-                OWNER if isinstance(of, SystemTable) else of.owner,
-                HEAP * (kind in "rm") if relation.index is None else METHODS[method_of(relation.index)],
-                relation.oid,
-            ),
-            *(-1.0, table is not None and bool(table.primary_key or table.indexes)),
-            *("t" if is_temporary(relation.schema) else "p", kind),
-            *(len(_columns(relation)), len(table.checks) if table else 0, kind in "vm"),
-            *(_has_triggers(of) and kind != "i", table is None or table.is_populated, "d" if kind in "rm" else "n"),
+            relation.oid,
+            relation.name,
+            objects.schemas[relation.schema],
+            OWNER if isinstance(of, SystemTable) else of.owner,
+            HEAP * (kind in "rm") if relation.index is None else METHODS[method_of(relation.index)],
+            relation.oid,
+            -1.0,
+            table is not None and bool(table.primary_key or table.indexes),
+            "t" if is_temporary(relation.schema) else "p",
+            kind,
+            len(_columns(relation)),
+            len(table.checks) if table else 0,
+            kind in "vm",
+            _has_triggers(of) and kind != "i",
+            table is None or table.is_populated,
+            "d" if kind in "rm" else "n",
             *((table.has_row_security, table.forces_row_security) if table else (False, False)),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
             (of.options or None) if isinstance(of, View) else None,
@@ -123,9 +127,23 @@ def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
             type_, known = column.type, facts_of(column.type)
             oid, modifier = (type_.oid, type_.modifier) if column.domain is None else (column.domain.oid, -1)
             yield (
-                *(relation.oid, column.name, oid, -1, type_.length, number, int(type_.element is not None), -1),
-                *(modifier, known.by_value, known.alignment, known.storage, column.not_null, has_default(column)),
-                *(_IDENTITIES[column.identity], "" if column.generated is None else "s", True),
+                relation.oid,
+                column.name,
+                oid,
+                -1,
+                type_.length,
+                number,
+                int(type_.element is not None),
+                -1,
+                modifier,
+                known.by_value,
+                known.alignment,
+                known.storage,
+                column.not_null,
+                has_default(column),
+                _IDENTITIES[column.identity],
+                "" if column.generated is None else "s",
+                True,
                 known.collation and COLLATIONS.get(column.collation, known.collation),
             )
 
@@ -180,14 +198,23 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
         else:
             types, included, is_ready = column_types(table, index), index.included, index.is_ready
         yield (
-            *(relation.oid, objects.oid_of(table.key), len(columns) + len(included), len(columns)),
-            *(is_unique(index), isinstance(index, Index) and index.is_exclusion),
-            *(is_key, isinstance(index, PrimaryKey) or not index.deferrable, is_ready, True, True),
+            relation.oid,
+            objects.oid_of(table.key),
+            len(columns) + len(included),
+            len(columns),
+            is_unique(index),
+            isinstance(index, Index) and index.is_exclusion,
+            is_key,
+            isinstance(index, PrimaryKey) or not index.deferrable,
+            is_ready,
+            True,
+            True,
             Vector(ordinal + 1 for ordinal in (*(column.ordinal for column in columns), *included)),
             Vector(facts_of(type_).collation for type_ in types),
             Vector(map(partial(operator_class, method_of(index)), types, pattern_classes(table, index))),
             Vector(column.descending + 2 * column.nulls_first for column in columns),
-            *(index_expressions(index), index.condition if isinstance(index, Index) else None),
+            index_expressions(index),
+            index.condition if isinstance(index, Index) else None,
             isinstance(index, Index) and index.nulls_are_equal,
         )
 
@@ -203,15 +230,16 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         table, of = constraint.table, constraint.of
         is_valid = not (isinstance(of, Check | ForeignKey) and of.not_valid)
         yield (
-            *(
-                constraint.oid,
-                of.name,
-                objects.schemas[table.schema],
-                constraint.kind,
-                is_valid,
-                objects.oid_of(table.key),
-            ),
-            *(constraint.index, *_referenced(of, objects), True, constraint.kind != "c"),
+            constraint.oid,
+            of.name,
+            objects.schemas[table.schema],
+            constraint.kind,
+            is_valid,
+            objects.oid_of(table.key),
+            constraint.index,
+            *_referenced(of, objects),
+            True,
+            constraint.kind != "c",
             tuple(ordinal + 1 for ordinal in constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
             *((of.deferrable, of.deferred) if isinstance(of, ForeignKey | Index) else (False, False)),
@@ -219,10 +247,10 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():
         yield (
-            *(oid, check.name, objects.schemas[schema.name], "c", not check.not_valid, 0, 0),
+            oid, check.name, objects.schemas[schema.name], "c", not check.not_valid, 0, 0,
             *_referenced(check, objects),
-            *(True, False, None, check.condition, False, False, domain.oid),
-        )
+            True, False, None, check.condition, False, False, domain.oid,
+        )  # fmt: skip
 
 
 def constrained(of: PrimaryKey | Index | ForeignKey | Check, table: Table) -> tuple[int, ...]:

@@ -65,9 +65,14 @@ _OF_CURRENT_ROLE: Final = frozenset(
 )
 _WITH_DEFINITIONS: Final = frozenset(
     (
-        *("information_schema.check_constraints", "information_schema.columns", "information_schema.views"),
-        *("information_schema.domains", "pg_catalog.pg_indexes", "pg_catalog.pg_views"),
-        *("pg_catalog.pg_matviews", "pg_catalog.pg_policies"),
+        "information_schema.check_constraints",
+        "information_schema.columns",
+        "information_schema.views",
+        "information_schema.domains",
+        "pg_catalog.pg_indexes",
+        "pg_catalog.pg_views",
+        "pg_catalog.pg_matviews",
+        "pg_catalog.pg_policies",
     )
 )
 

@@ -247,21 +247,17 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
         element = 0 if type_.element is None else type_.element.oid
         functions = _as_objects(facts.functions)
         yield (
-            *(
-                type_.oid,
-                facts.name,
-                type_.length,
-                facts.by_value,
-                "C" if type_.fields else "S" if type_ is CITEXT else type_.category.value,
-                type_.preferred,
-            ),
-            *(
-                element,
-                type_.array_oid if kind_of(type_) != "b" or type_.array_oid in type_facts() else 0,
-                *functions,
-                facts.alignment,
-                facts.storage,
-            ),
+            type_.oid,
+            facts.name,
+            type_.length,
+            facts.by_value,
+            "C" if type_.fields else "S" if type_ is CITEXT else type_.category.value,
+            type_.preferred,
+            element,
+            type_.array_oid if kind_of(type_) != "b" or type_.array_oid in type_facts() else 0,
+            *functions,
+            facts.alignment,
+            facts.storage,
             facts.collation,
         )
 

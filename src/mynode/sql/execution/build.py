@@ -116,9 +116,18 @@ class Builder:
     """
 
     __slots__ = (
-        *("_among_changes", "_built", "_calls_writers", "_in_merge", "_is_deep", "_keeps_rows", "_measures"),
-        *("_chosen", "_partitioned", "tables", "uses_routines"),
-    )
+        "_among_changes",
+        "_built",
+        "_calls_writers",
+        "_chosen",
+        "_in_merge",
+        "_is_deep",
+        "_keeps_rows",
+        "_measures",
+        "_partitioned",
+        "tables",
+        "uses_routines",
+    )  # fmt: skip
 
     def __init__(self, tables: Iterable[Table], called: Sequence[Routine] = (), catalog: Catalog | None = None) -> None:
         self.uses_routines = bool(called)

@@ -84,9 +84,9 @@ class _Groups:
     """
 
     __slots__ = (
-        *("_above", "_collects", "_context", "_depth", "_held_bytes", "_keys", "_seen", "_spread", "_steps"),
-        *("_unsure", "by_key"),
-    )
+        "_above", "_collects", "_context", "_depth", "_held_bytes", "_keys", "_seen", "_spread", "_steps",
+        "_unsure", "by_key",
+    )  # fmt: skip
 
     def __init__(
         self,

@@ -52,9 +52,9 @@ class Spool(Sequence[T]):
     """
 
     __slots__ = (
-        *("_blocks", "_loaded", "_memory", "_size_of", "_starts", "_tail", "_tail_bytes"),
-        *("size_bytes", "spills"),
-    )
+        "_blocks", "_loaded", "_memory", "_size_of", "_starts", "_tail", "_tail_bytes",
+        "size_bytes", "spills",
+    )  # fmt: skip
 
     def __init__(
         self, memory: Memory, size_of: Callable[[Sequence[Any]], int] = estimated_bytes, *, spills: bool = False

@@ -82,8 +82,12 @@ def _described(column: Column, values: Distribution, rows: int) -> Row:
     distinct = -min(1, values.distinct / rows) if values.distinct > rows * _GROWING else values.distinct
     length = column.type.length
     return (
-        *(to_real(values.null_share), length if length > 0 else values.width, to_real(float(distinct))),
-        *(texts(values.common), tuple(map(to_real, values.shares)) or None, texts(values.bounds)),
+        to_real(values.null_share),
+        length if length > 0 else values.width,
+        to_real(float(distinct)),
+        texts(values.common),
+        tuple(map(to_real, values.shares)) or None,
+        texts(values.bounds),
     )
 
 

@@ -77,9 +77,21 @@ def _functions(objects: CatalogObjects) -> Iterator[Row]:
         change = "v" if function.volatile else "s" if function.takes_context else "i"
         types = Vector(type_.oid for type_ in function.parameters)
         yield (
-            *(oid, function.name, "f", function.strict, bool(function.columns), change, len(types)),
-            *(function.result.oid, types, function.name),
-            *(objects.schemas[extension.schema], extension.owner, _LANGUAGE_C, 1.0, "s"),
+            oid,
+            function.name,
+            "f",
+            function.strict,
+            bool(function.columns),
+            change,
+            len(types),
+            function.result.oid,
+            types,
+            function.name,
+            objects.schemas[extension.schema],
+            extension.owner,
+            _LANGUAGE_C,
+            1.0,
+            "s",
         )
 
 
@@ -161,7 +173,9 @@ FILLINGS: Final[Mapping[str, Filling]] = {
         "oid prsname prsnamespace prsstart prstoken prsend prsheadline prslextype",
         always(
             (
-                *(PARSER_OID, "default", _CATALOG),
+                PARSER_OID,
+                "default",
+                _CATALOG,
                 *(ObjectId(oid, name) for oid, name in enumerate(_PARSER_FUNCTIONS, _FIRST_PARSER_FUNCTION)),
             )
         ),

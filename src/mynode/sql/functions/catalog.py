@@ -360,9 +360,9 @@ _GUARDED: Final = {
 _OBJECTS: Final = (*product((TEXT, OID)), *product((TEXT, OID), (TEXT, OID)))
 """The types of the arguments `object` and `user, object`, each of which can be a name or an oid."""
 _KINDS: Final = (
-    *("collation", "conversion", "function", "opclass", "operator", "opfamily", "statistics_obj"),
-    *("ts_config", "ts_dict", "ts_parser", "ts_template"),
-)
+    "collation", "conversion", "function", "opclass", "operator", "opfamily", "statistics_obj",
+    "ts_config", "ts_dict", "ts_parser", "ts_template",
+)  # fmt: skip
 
 CATALOG: Final = (
     _asking("current_schema", (), NAME, _current_schema),

@@ -339,10 +339,10 @@ def read_by_template(text: str, template: str) -> date | time:
 _OF_ZONE: Final = frozenset(("TZ", "TZH", "TZM", "OF"))
 _OF_TIME: Final = frozenset(
     (
-        *("HH", "HH12", "HH24", "MI", "SS", "SSSS", "SSSSS", "MS", "US", "AM", "PM", "A.M.", "P.M."),
+        "HH", "HH12", "HH24", "MI", "SS", "SSSS", "SSSSS", "MS", "US", "AM", "PM", "A.M.", "P.M.",
         *(f"FF{digits}" for digits in range(1, 7)),
     )
-)
+)  # fmt: skip
 
 
 def _fields_of(text: str, template: str, *, whole: bool = False) -> Counter[str]:

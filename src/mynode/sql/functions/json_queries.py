@@ -71,8 +71,12 @@ _Truth: TypeAlias = bool | None
 _Ordered = TypeVar("_Ordered", str, Decimal)
 
 _SUPPRESSED: Final = (
-    *(JsonPathError, DivisionByZeroError, NumericOutOfRangeError),
-    *(InvalidDatetimeError, DatetimeOverflowError, InvalidTimeZoneOffsetError),
+    JsonPathError,
+    DivisionByZeroError,
+    NumericOutOfRangeError,
+    InvalidDatetimeError,
+    DatetimeOverflowError,
+    InvalidTimeZoneOffsetError,
 )
 """An error that makes a predicate unknown, and ends a `silent` query."""
 _UNWRAPPED: Final = frozenset(("key", ".*", "?", "abs", "floor", "ceiling", "double", "datetime", "keyvalue"))

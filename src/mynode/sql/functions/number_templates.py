@@ -28,8 +28,19 @@ POINTS: Final = frozenset((".", "D"))
 _DIGIT_PATTERNS: Final = frozenset((".", "D", "9", "0"))
 _LONGEST_NUMERAL: Final = 15
 _ROMAN: Final = (
-    *((1000, "M"), (900, "CM"), (500, "D"), (400, "CD"), (100, "C"), (90, "XC"), (50, "L"), (40, "XL")),
-    *((10, "X"), (9, "IX"), (5, "V"), (4, "IV"), (1, "I")),
+    (1000, "M"),
+    (900, "CM"),
+    (500, "D"),
+    (400, "CD"),
+    (100, "C"),
+    (90, "XC"),
+    (50, "L"),
+    (40, "XL"),
+    (10, "X"),
+    (9, "IX"),
+    (5, "V"),
+    (4, "IV"),
+    (1, "I"),
 )
 _FLOAT_DIGITS: Final = 15
 _MAX_INT4: Final = 2**31 - 1
@@ -129,9 +140,9 @@ def _contradiction(pattern: str, other: str) -> SqlSyntaxError:
 
 
 NUMBER_PATTERNS: Final = (
-    *(",", ".", "0", "9", "B", "C", "D", "EEEE", "FM", "G", "L"),
-    *("MI", "PL", "PR", "RN", "SG", "SP", "S", "TH", "V"),
-)
+    ",", ".", "0", "9", "B", "C", "D", "EEEE", "FM", "G", "L",
+    "MI", "PL", "PR", "RN", "SG", "SP", "S", "TH", "V",
+)  # fmt: skip
 number_layout: Final = template_reader((*NUMBER_PATTERNS, *map(str.lower, NUMBER_PATTERNS)), build=_laid_out)
 
 

@@ -163,9 +163,9 @@ class _Translator:
     """Translates one pattern, from its first to its last character."""
 
     __slots__ = (
-        *("_backtracks", "_cursor", "_flags", "_for_re2", "_greediness"),
-        *("_groups", "_looks_ahead", "_open", "_output", "_pattern", "_sets"),
-    )
+        "_backtracks", "_cursor", "_flags", "_for_re2", "_greediness",
+        "_groups", "_looks_ahead", "_open", "_output", "_pattern", "_sets",
+    )  # fmt: skip
 
     def __init__(self, pattern: str, flags: Flags, *, for_ascii: bool, for_re2: bool) -> None:
         self._pattern = pattern

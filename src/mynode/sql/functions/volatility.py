@@ -15,12 +15,12 @@ from mynode.values.types import ANY, FLOAT, TEXTS, TIME, TIMESTAMPTZ, TIMETZ, Ca
 
 _NOT_IMMUTABLE: Final = frozenset(
     (
-        *("array_to_json", "array_to_string", "concat", "concat_ws", "convert_from", "convert_to", "current_schema"),
-        *("current_schemas", "current_user", "format", "getdatabaseencoding", "json_build_array", "json_build_object"),
-        *("jsonb_build_array", "jsonb_build_object", "make_timestamptz", "row_to_json", "session_user", "to_char"),
-        *("to_date", "to_json", "to_jsonb", "to_number", "version"),
+        "array_to_json", "array_to_string", "concat", "concat_ws", "convert_from", "convert_to", "current_schema",
+        "current_schemas", "current_user", "format", "getdatabaseencoding", "json_build_array", "json_build_object",
+        "jsonb_build_array", "jsonb_build_object", "make_timestamptz", "row_to_json", "session_user", "to_char",
+        "to_date", "to_json", "to_jsonb", "to_number", "version",
     )
-)
+)  # fmt: skip
 _TIMES: Final = (Category.TIME, Category.INTERVAL)
 
 

@@ -128,7 +128,9 @@ def _partitioned(objects: CatalogObjects) -> Iterator[Row]:
         if not node.is_leaf:
             columns, types = node.key_index.columns, node.key_types
             yield (
-                *(objects.oid_of(node.table.key), node.partitioning.strategy[0], len(columns)),
+                objects.oid_of(node.table.key),
+                node.partitioning.strategy[0],
+                len(columns),
                 0 if node.default is None else objects.oid_of(node.default.table.key),
                 Vector(column.ordinal + 1 for column in columns),
                 Vector(operator_class("btree", type_, None) for type_ in types),

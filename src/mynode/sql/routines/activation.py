@@ -58,9 +58,9 @@ class Activation:
     """
 
     __slots__ = (
-        *("_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing"),
-        *("context", "cursors", "frames", "memory", "resumed", "trigger_depth"),
-    )
+        "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing",
+        "context", "cursors", "frames", "memory", "resumed", "trigger_depth",
+    )  # fmt: skip
 
     def __init__(self, context: ExecutionContext) -> None:
         self.context = context

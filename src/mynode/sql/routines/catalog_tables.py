@@ -59,16 +59,30 @@ def _routines(objects: CatalogObjects) -> Iterator[Row]:
         defaults = [each.default for each in inputs if each.default is not None]
         variadic = [referenced_type(each.type, objects.catalog).type.element for each in inputs if each.mode == "v"]
         yield (
-            *(FIRST_ID + routine.id, routine.name, objects.schemas[routine.schema], routine.owner),
-            *(_LANGUAGES[routine.language], routine.cost or 100.0, routine.rows or 1000.0 * routine.returns_set),
-            *(next((each.oid if each else 2283 for each in variadic), 0), routine.kind[0], routine.is_definer),
-            *(routine.is_leakproof, routine.is_strict, routine.returns_set, routine.volatility, routine.parallel),
-            *(len(inputs), len(defaults), _type_oid(routine.result, objects)),
+            FIRST_ID + routine.id,
+            routine.name,
+            objects.schemas[routine.schema],
+            routine.owner,
+            _LANGUAGES[routine.language],
+            routine.cost or 100.0,
+            routine.rows or 1000.0 * routine.returns_set,
+            next((each.oid if each else 2283 for each in variadic), 0),
+            routine.kind[0],
+            routine.is_definer,
+            routine.is_leakproof,
+            routine.is_strict,
+            routine.returns_set,
+            routine.volatility,
+            routine.parallel,
+            len(inputs),
+            len(defaults),
+            _type_oid(routine.result, objects),
             Vector(_type_oid(each.type, objects) for each in inputs),
             tuple(_type_oid(each.type, objects) for each in parameters) if has_modes else None,
             tuple(each.mode for each in parameters) if has_modes else None,
             tuple(each.name for each in parameters) if any(each.name for each in parameters) else None,
-            *(", ".join(defaults) or None, routine.body),
+            ", ".join(defaults) or None,
+            routine.body,
             tuple(f"{name}={as_text(name, values)}" for name, values in routine.settings) or None,
             access_list(routine, objects),
         )
@@ -84,9 +98,16 @@ def _aggregates(objects: CatalogObjects) -> Iterator[Row]:
         if (parts := routine.aggregation) is not None:
             unused: Row = (function(None),) * 6
             yield (
-                *(function(routine.id), "n", function(parts.transition), function(parts.final)),
+                function(routine.id),
+                "n",
+                function(parts.transition),
+                function(parts.final),
                 *unused,
-                *(parts.final_takes_arguments, "r", "r", _type_oid(parts.state, objects), parts.initial),
+                parts.final_takes_arguments,
+                "r",
+                "r",
+                _type_oid(parts.state, objects),
+                parts.initial,
             )
 
 
@@ -99,11 +120,20 @@ def _triggers(objects: CatalogObjects) -> Iterator[Row]:
     for relation, trigger in with_pauses(all_triggers(objects.catalog)):
         kind = trigger.for_each_row + sum(_BITS[word] for word in (trigger.timing, *trigger.events))
         yield (
-            *(FIRST_ID + trigger.id, objects.oid_of(relation.key), trigger.name, FIRST_ID + trigger.function, kind),
-            *(trigger.enabled, trigger.deferrable, trigger.deferred, len(trigger.arguments)),
+            FIRST_ID + trigger.id,
+            objects.oid_of(relation.key),
+            trigger.name,
+            FIRST_ID + trigger.function,
+            kind,
+            trigger.enabled,
+            trigger.deferrable,
+            trigger.deferred,
+            len(trigger.arguments),
             Vector(_numbers(relation, trigger.columns)),
             b"".join(argument.encode() + b"\0" for argument in trigger.arguments),
-            *(texts.condition_text(trigger, relation), trigger.old_table, trigger.new_table),
+            texts.condition_text(trigger, relation),
+            trigger.old_table,
+            trigger.new_table,
         )
 
 
@@ -169,16 +199,19 @@ def _standard_routines(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
     for routine in with_pauses(catalog.routines.values()):
         yield (
-            *(
-                *_specific(routine, catalog),
-                catalog.database_name,
-                routine.schema,
-                routine.name,
-                _ROUTINE_TYPES.get(routine.kind),
-            ),
+            *_specific(routine, catalog),
+            catalog.database_name,
+            routine.schema,
+            routine.name,
+            _ROUTINE_TYPES.get(routine.kind),
             *((None, None) if routine.kind == "procedure" else _data_type(routine.result, catalog)),
-            *("SQL" if routine.language == "sql" else "EXTERNAL", routine.body, routine.language.upper(), "GENERAL"),
-            *("YES" if routine.volatility == "i" else "NO", "MODIFIES", "YES" if routine.is_strict else "NO"),
+            "SQL" if routine.language == "sql" else "EXTERNAL",
+            routine.body,
+            routine.language.upper(),
+            "GENERAL",
+            "YES" if routine.volatility == "i" else "NO",
+            "MODIFIES",
+            "YES" if routine.is_strict else "NO",
             "DEFINER" if routine.is_definer else "INVOKER",
         )
 
@@ -188,8 +221,14 @@ def _standard_parameters(objects: CatalogObjects) -> Iterator[Row]:
     for routine in with_pauses(catalog.routines.values()):
         for number, each in enumerate(routine.parameters, 1):
             yield (
-                *(*_specific(routine, catalog), number, _MODES[each.mode], "NO", "NO", each.name or None),
-                *(*_data_type(each.type, catalog), each.default),
+                *_specific(routine, catalog),
+                number,
+                _MODES[each.mode],
+                "NO",
+                "NO",
+                each.name or None,
+                *_data_type(each.type, catalog),
+                each.default,
             )
 
 
@@ -201,9 +240,18 @@ def _standard_triggers(objects: CatalogObjects) -> Iterator[Row]:
             kind = relation.key, event, trigger.timing, trigger.for_each_row
             earlier[kind] += 1
             yield (
-                *(*home, trigger.name, event, *home, relation.name, earlier[kind]),
-                *(texts.condition_text(trigger, relation), texts.action_text(trigger, catalog)),
-                *("ROW" if trigger.for_each_row else "STATEMENT", trigger.timing, trigger.old_table, trigger.new_table),
+                *home,
+                trigger.name,
+                event,
+                *home,
+                relation.name,
+                earlier[kind],
+                texts.condition_text(trigger, relation),
+                texts.action_text(trigger, catalog),
+                "ROW" if trigger.for_each_row else "STATEMENT",
+                trigger.timing,
+                trigger.old_table,
+                trigger.new_table,
             )
 
 

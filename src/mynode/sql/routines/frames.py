@@ -142,9 +142,9 @@ class Frame:
     """
 
     __slots__ = (
-        *("_simple", "_title", "activation", "context", "doing", "line"),
-        *("may_write", "tables", "types", "values"),
-    )
+        "_simple", "_title", "activation", "context", "doing", "line",
+        "may_write", "tables", "types", "values",
+    )  # fmt: skip
 
     def __init__(
         self, caller: ExecutionContext, running: Running, title: Callable[[], str], *, is_volatile: bool

@@ -86,7 +86,11 @@ def define_foreign_key(
     if any(table.columns[ordinal].generated is not None for ordinal in columns):
         _refuse_changes(constraint)
     return ForeignKey(
-        *(name, columns, parent.key, referenced_names, *actions),
+        name,
+        columns,
+        parent.key,
+        referenced_names,
+        *actions,
         match_full=constraint.match_full,
         deferrable=constraint.deferrable,
         deferred=constraint.deferred,

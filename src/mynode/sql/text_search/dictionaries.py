@@ -23,14 +23,14 @@ from mynode.values.text import parse_text
 from mynode.values.types import BOOLEAN
 
 LANGUAGES: Final = (
-    *("arabic", "armenian", "basque", "catalan", "danish", "dutch", "english", "finnish", "french", "german", "greek"),
-    *("hindi", "hungarian", "indonesian", "irish", "italian", "lithuanian", "nepali", "norwegian", "portuguese"),
-    *("romanian", "russian", "serbian", "spanish", "swedish", "tamil", "turkish", "yiddish"),
-)
+    "arabic", "armenian", "basque", "catalan", "danish", "dutch", "english", "finnish", "french", "german", "greek",
+    "hindi", "hungarian", "indonesian", "irish", "italian", "lithuanian", "nepali", "norwegian", "portuguese",
+    "romanian", "russian", "serbian", "spanish", "swedish", "tamil", "turkish", "yiddish",
+)  # fmt: skip
 WITH_STOP_WORDS: Final = (
-    *("danish", "dutch", "english", "finnish", "french", "german", "hungarian", "italian", "nepali", "norwegian"),
-    *("portuguese", "russian", "spanish", "swedish", "turkish"),
-)
+    "danish", "dutch", "english", "finnish", "french", "german", "hungarian", "italian", "nepali", "norwegian",
+    "portuguese", "russian", "spanish", "swedish", "turkish",
+)  # fmt: skip
 TEMPLATES: Final = {"simple": 3_727, "snowball": 13_150, "unaccent": 16_333}
 """Their oids."""
 _OPTIONS: Final = {"simple": ("stopwords", "accept"), "snowball": ("language", "stopwords"), "unaccent": ("rules",)}

@@ -39,8 +39,12 @@ from mynode.values.types import (
 
 _QUERIES: Final = (TSQUERY, TSQUERY)
 _DEBUG_COLUMNS: Final = (
-    *(("alias", TEXT), ("description", TEXT), ("token", TEXT)),
-    *(("dictionaries", array_of(REGDICTIONARY) or TEXT), ("dictionary", REGDICTIONARY), ("lexemes", TEXT_ARRAY)),
+    ("alias", TEXT),
+    ("description", TEXT),
+    ("token", TEXT),
+    ("dictionaries", array_of(REGDICTIONARY) or TEXT),
+    ("dictionary", REGDICTIONARY),
+    ("lexemes", TEXT_ARRAY),
 )
 
 

@@ -50,16 +50,16 @@ DESCRIPTIONS: Final = dict(
     zip(
         Kind,
         (
-            *("Word, all ASCII", "Word, all letters", "Word, letters and digits", "Email address", "URL", "Host"),
-            *("Scientific notation", "Version number", "Hyphenated word part, letters and digits"),
-            *("Hyphenated word part, all letters", "Hyphenated word part, all ASCII", "Space symbols", "XML tag"),
-            *("Protocol head", "Hyphenated word, letters and digits", "Hyphenated word, all ASCII"),
-            *("Hyphenated word, all letters", "URL path", "File or path name", "Decimal notation", "Signed integer"),
-            *("Unsigned integer", "XML entity"),
+            "Word, all ASCII", "Word, all letters", "Word, letters and digits", "Email address", "URL", "Host",
+            "Scientific notation", "Version number", "Hyphenated word part, letters and digits",
+            "Hyphenated word part, all letters", "Hyphenated word part, all ASCII", "Space symbols", "XML tag",
+            "Protocol head", "Hyphenated word, letters and digits", "Hyphenated word, all ASCII",
+            "Hyphenated word, all letters", "URL path", "File or path name", "Decimal notation", "Signed integer",
+            "Unsigned integer", "XML entity",
         ),
         strict=True,
     )
-)
+)  # fmt: skip
 
 _LETTER, _MARK, _SPACE, _OTHER = "\xe9", "\xb4", "\x85", "\xa4"
 """The shapes of characters outside ASCII. A mark, such as a combining accent, continues a word but cannot begin one."""

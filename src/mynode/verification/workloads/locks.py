@@ -236,8 +236,18 @@ class Constraints(Workload):
         "clear": "DELETE FROM passenger WHERE flight = {flight}",
     }
     _CHANGES: ClassVar = (
-        *[("open",), ("book",), ("book",), ("move",), ("delay",), ("cancel",), ("clear",)],
-        *[("open", "book"), ("open", "book"), ("clear", "cancel"), ("clear", "cancel"), ("move", "book")],
+        ("open",),
+        ("book",),
+        ("book",),
+        ("move",),
+        ("delay",),
+        ("cancel",),
+        ("clear",),
+        ("open", "book"),
+        ("open", "book"),
+        ("clear", "cancel"),
+        ("clear", "cancel"),
+        ("move", "book"),
     )
 
     def __init__(self) -> None:

@@ -55,9 +55,9 @@ class Interpreter:
     """One call of a PL/pgSQL routine."""
 
     __slots__ = (
-        *("_frame", "_handled", "_program", "_result", "_results"),
-        *("_routine", "_row_count", "_types", "_variables"),
-    )
+        "_frame", "_handled", "_program", "_result", "_results",
+        "_routine", "_row_count", "_types", "_variables",
+    )  # fmt: skip
 
     def __init__(
         self, frame: Frame, program: nodes.Program, routine: Routine, types: Sequence[DataType], result: DataType

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 
 
 TRIGGER_VARIABLES: Final = (
-    *("new", "old", "tg_name", "tg_when", "tg_level", "tg_op", "tg_relid", "tg_relname"),
-    *("tg_table_name", "tg_table_schema", "tg_nargs", "tg_argv"),
-)
+    "new", "old", "tg_name", "tg_when", "tg_level", "tg_op", "tg_relid", "tg_relname",
+    "tg_table_name", "tg_table_schema", "tg_nargs", "tg_argv",
+)  # fmt: skip
 """What a trigger function has instead of parameters."""
 
 

@@ -36,9 +36,9 @@ _LEVELS: Final = ("debug", "log", "info", "notice", "warning", "exception")
 _OPTIONS: Final = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
 _CURRENT_ITEMS: Final = ("row_count", "pg_context")
 _STACKED_ITEMS: Final = (
-    *("returned_sqlstate", "message_text", "pg_exception_detail", "pg_exception_hint", "pg_exception_context"),
-    *("column_name", "constraint_name", "pg_datatype_name", "table_name", "schema_name", "pg_context"),
-)
+    "returned_sqlstate", "message_text", "pg_exception_detail", "pg_exception_hint", "pg_exception_context",
+    "column_name", "constraint_name", "pg_datatype_name", "table_name", "schema_name", "pg_context",
+)  # fmt: skip
 _RESERVED: Final = frozenset(
     [
         "all",

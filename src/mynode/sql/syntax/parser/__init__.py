@@ -1,6 +1,6 @@
 """The parser: recursive descent for statements, and Pratt's method for expressions (see `expressions`).
 
-Each part of the grammar has a module. Each function parses one construct, which its docstring shows: it gets the `Cursor` at
+Each subject has a module. Each function parses one construct, which its docstring shows: it gets the `Cursor` at
 the first token of the construct, and leaves it at the first token after it. In these docstrings, `[...]` can be left
 out, `|` separates alternatives, `{...}` groups them, and `, ...` repeats what is before it.
 """

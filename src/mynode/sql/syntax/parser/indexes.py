@@ -22,8 +22,13 @@ from mynode.sql.syntax.tokens import IDENTIFIER
 
 _METHODS: Final = ("btree", "hash", "gin", "gist", "spgist", "brin")
 _STORAGE_PARAMETERS: Final = (
-    *("autosummarize", "buffering", "deduplicate_items", "fastupdate"),
-    *("fillfactor", "gin_pending_list_limit", "pages_per_range"),
+    "autosummarize",
+    "buffering",
+    "deduplicate_items",
+    "fastupdate",
+    "fillfactor",
+    "gin_pending_list_limit",
+    "pages_per_range",
 )
 _CLASS_PARAMETERS: Final = frozenset(("siglen", "values_per_range", "n_distinct_per_range", "false_positive_rate"))
 

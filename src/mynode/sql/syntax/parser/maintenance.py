@@ -14,9 +14,9 @@ from mynode.sql.syntax.tokens import END, STRING
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
 _OF_ANALYZE: Final = frozenset(("verbose", "skip_locked", "buffer_usage_limit", "automatic"))
 _OF_VACUUM: Final = _OF_ANALYZE | {
-    *("full", "freeze", "analyze", "analyse", "disable_page_skipping", "index_cleanup", "truncate", "parallel"),
-    *("process_main", "process_toast", "skip_database_stats", "only_database_stats"),
-}
+    "full", "freeze", "analyze", "analyse", "disable_page_skipping", "index_cleanup", "truncate", "parallel",
+    "process_main", "process_toast", "skip_database_stats", "only_database_stats",
+}  # fmt: skip
 
 
 def parse_comment(cursor: Cursor) -> ast.CommentOn:

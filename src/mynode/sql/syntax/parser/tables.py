@@ -174,9 +174,9 @@ def _parse_element(
 
 
 _PARTS: Final = (
-    *("comments", "compression", "constraints", "defaults", "generated", "identity", "indexes", "statistics"),
+    "comments", "compression", "constraints", "defaults", "generated", "identity", "indexes", "statistics",
     "storage",
-)
+)  # fmt: skip
 
 
 def _parse_like(cursor: Cursor, ordinal: int) -> ast.LikeTable:
