@@ -119,7 +119,6 @@ class LockNotes(Struct):
         skipped: the rows that SKIP LOCKED has left out.
         predicates: see `Transaction.scan_for`. Exclusion constraints note them at every isolation level.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
-        is_optimistic: it is the first attempt at a statement outside a transaction block, which can simply run again.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
         statements: how many statements have begun; functions and triggers run more than one.
     """
@@ -132,7 +131,6 @@ class LockNotes(Struct):
     skipped: list[bytes] = []
     predicates: list[Predicate] = []
     reads_exactly: bool = False
-    is_optimistic: bool = False
     builds_online: bool = False
     statements: int = 0
     _most: int = MAX_ROW_LOCKS

@@ -39,7 +39,6 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError, SessionForgotte
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
-from mynode.base.limits import ROWS_INDEXED_AT_ONCE
 from mynode.base.remote_errors import RemoteError
 from mynode.base.sql_errors import (
     DeadlockError,
@@ -245,7 +244,6 @@ class Autocommit:
         answer: Collected | SqlError
         try:
             coordinator.skips_locks = is_first
-            transaction.notes.is_optimistic = is_first and not _can_take_long(write.parsed, view)
             answer = yield from runner.locked(coordinator, partial(self._run, write), None)
         except IndexTooBigError as needed:
             runner.data.locks.release_all()
@@ -313,8 +311,3 @@ def _partly_committed(why: str = "its node or the leader failed") -> PartlyCommi
         f"the routine was interrupted after it had committed a part of its work: {why}",
         hint="Check what is left to do before you run it again.",
     )
-
-
-def _can_take_long(parsed: ParsedStatement, view: ReadView) -> bool:
-    """Whether this changes the schema and may read a big table. Other changes of the schema must not undo its work."""
-    return not isinstance(parsed.ast, ast.DataStatement) and view.tree.count > ROWS_INDEXED_AT_ONCE

@@ -19,7 +19,6 @@ from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_STORED_RESULT_BYTES
 from mynode.base.sql_errors import ReadOnlyTransactionError, SqlError
 from mynode.machine.outcomes import Committed, Refused
-from mynode.mvcc.keyspace import FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME, read_catalog
@@ -308,9 +307,7 @@ class Runner:
             self.data.advisory.check(transaction.view)
         numbers = Numbers(self._engine.numbers, self.data.last_numbers)  # an aborted run gives its numbers back
         block = self.data.block
-        is_plain = self.data.temporary is None and transaction.database == FIRST_DATABASE
-        shares_ids = is_plain and transaction.notes.is_optimistic
-        transaction.take_id = None if shares_ids else numbers.take_id
+        transaction.take_id = numbers.take_id
         return ExecutionContext(
             transaction,
             parameters,

@@ -225,10 +225,7 @@ class Coordinator:
         restarts, reads_exactly, is_first_write = 0, False, not transaction.writes
         while True:
             statement = transaction.for_statement(busy)
-            statement.notes.reads_exactly, statement.notes.is_optimistic = (
-                reads_exactly,
-                transaction.notes.is_optimistic,
-            )
+            statement.notes.reads_exactly = reads_exactly
             answer = _answer(work, statement)
             written = transaction.writes.written_since(savepoint)
             is_plain = self._is_plain(statement, written)
@@ -295,9 +292,7 @@ class Coordinator:
 
     def _acquire(self, statement: Transaction, needs: Needs) -> Steps[ReadView | Busy | None]:
         """Get the statement's locks. The view has all that their earlier holders committed; None if none was new."""
-        if needs.changes_schema and statement.notes.is_optimistic:  # This needs no fence, and proves the view current.
-            statement.reads.add_range(CATALOG, CATALOG_END)
-        elif needs.changes_schema and self._schema is None:
+        if needs.changes_schema and self._schema is None:
             self._schema = SchemaGuard(statement.view)
         granted = yield from self.locks.acquire(needs.locks)
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
