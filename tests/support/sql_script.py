@@ -21,7 +21,6 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.invariant import invariant
 from mynode.base.sql_errors import SqlError
 from mynode.sql.optimizer.rewriting import Rule
@@ -95,7 +94,7 @@ def _outputs(text: str, first_parameters: Row, run: _Run) -> list[str]:
 def _printed(sql: str, parameters: Row, database: SqlDatabase) -> list[str]:
     try:
         return _describe(database.execute(sql, parameters), shows_costs="COSTS" in sql)
-    except (SqlError, OperationRefusedError) as error:
+    except SqlError as error:
         return _describe_error(error, sql)
 
 
@@ -112,7 +111,7 @@ def _describe(result: Result, *, shows_costs: bool) -> list[str]:
     return [*lines, tag]
 
 
-def _describe_error(error: SqlError | OperationRefusedError, sql: str) -> list[str]:
+def _describe_error(error: SqlError, sql: str) -> list[str]:
     lines = [f"{type(error).__name__} {error.sqlstate}: {error.message}"]
     if error.position is not None:
         lines += caret(sql, error.position).split("\n")

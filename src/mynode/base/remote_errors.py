@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.base.errors import CorruptionError, ErrorSubject, MyNodeError
+from mynode.base.errors import CorruptionError, ErrorSubject, MyNodeError, OperationRefusedError
 from mynode.base.sql_errors import SqlError
 
 
@@ -26,7 +26,7 @@ class RemoteError(MyNodeError):
 
 
 def _classes_by_sqlstate() -> dict[str, type[MyNodeError]]:
-    found: dict[str, type[MyNodeError]] = {}
+    found: dict[str, type[MyNodeError]] = {OperationRefusedError.sqlstate: OperationRefusedError}
     waiting: list[type[MyNodeError]] = [MyNodeError, SqlError]  # the import also defines its subclasses
     while waiting:
         cls = waiting.pop()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.base.errors import MyNodeError
+from mynode.base.errors import MyNodeError, OperationRefusedError
 
 
 class SqlError(MyNodeError):
@@ -73,6 +73,12 @@ class WrongObjectTypeError(SqlError):
     """The named object is of the wrong type, for example a view instead of a table."""
 
     sqlstate = "42809"
+
+
+class PrerequisiteStateError(SqlError, OperationRefusedError):
+    """An object is not in the state that the statement needs. Clients get the base class, which has the SQLSTATE."""
+
+    deterministic = True
 
 
 class ObjectInUseError(SqlError):

@@ -7,11 +7,11 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from mynode.base.errors import OperationRefusedError, QueryCanceledError, ShuttingDownError
+from mynode.base.errors import QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.pausing import Errand
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.notifications import Channel, Notification, notify
 from mynode.session.api import DriverStatements, TransactionStatus
@@ -182,9 +182,9 @@ class Backend:
     # --- advisory locks -----------------------------------------------------------------------------------------------
 
     def advisory(self) -> AdvisoryLocks:
-        """The session's advisory locks. Raises `OperationRefusedError` during an upgrade."""
+        """The session's advisory locks. Raises `PrerequisiteStateError` during an upgrade."""
         if not self._backends.all_upgraded():
-            raise OperationRefusedError(
+            raise PrerequisiteStateError(
                 "advisory locks need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
             )
         return self._data.advisory
@@ -259,9 +259,9 @@ class Backend:
     # --- notifications ------------------------------------------------------------------------------------------------
 
     def notify(self, transaction: Transaction, channel: str, payload: str) -> None:
-        """See `relation.notifications.notify`. Also raises `OperationRefusedError` during an upgrade."""
+        """See `relation.notifications.notify`. Also raises `PrerequisiteStateError` during an upgrade."""
         if not self._backends.all_upgraded():
-            raise OperationRefusedError(
+            raise PrerequisiteStateError(
                 "notifications need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
             )
         if self._data.block is None and not transaction.record_reads:

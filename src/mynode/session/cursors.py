@@ -17,10 +17,15 @@ from dataclasses import replace
 from math import inf
 from typing import Final
 
-from mynode.base.errors import MyNodeError, OperationRefusedError
+from mynode.base.errors import MyNodeError
 from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedError, InvalidCursorNameError
+from mynode.base.sql_errors import (
+    DuplicateCursorError,
+    FeatureNotSupportedError,
+    InvalidCursorNameError,
+    PrerequisiteStateError,
+)
 from mynode.session.api import ColumnInfo, Row
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import Execution, Memory
@@ -99,7 +104,7 @@ class Cursor:
     def fetch(self, start: FetchFrom, count: int | None) -> Iterator[list[Row]]:
         """The rows that a FETCH returns, in batches. For the arguments see `ast.Fetch`.
 
-        Raises the errors of the query, and `OperationRefusedError` if the cursor cannot go backwards.
+        Raises the errors of the query, and `PrerequisiteStateError` if the cursor cannot go backwards.
         """
         if self._end is not None:
             raise type(self._end)(self._end.message, hint=self._end.hint)
@@ -173,7 +178,7 @@ class Cursor:
             self._run = None
             return False
         except BaseException:
-            self.end(OperationRefusedError("the cursor cannot be run: its query has failed"))
+            self.end(PrerequisiteStateError("the cursor cannot be run: its query has failed"))
             raise
         return True
 
@@ -189,7 +194,7 @@ class Cursor:
 
     def _check_kept(self, passed: int) -> None:
         if self.scrolls is False or passed < self._passed:
-            raise OperationRefusedError(
+            raise PrerequisiteStateError(
                 "cursor can only scan forward", hint="Declare it with SCROLL option to enable backward scan."
             )
 

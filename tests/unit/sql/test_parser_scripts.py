@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_text import run_parser_script
@@ -39,7 +38,7 @@ def has_place(block: str, database: SqlDatabase) -> bool:
         parsed = database.engine.parse(block.partition("\n----")[0])
         if parsed.control is None:
             database.engine.prepare(parsed, database.view)
-    except (SqlError, OperationRefusedError) as error:
+    except SqlError as error:
         return error.position is not None or not isinstance(error, FeatureNotSupportedError)
     return True
 

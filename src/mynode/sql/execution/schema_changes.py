@@ -6,9 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError
+from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError, PrerequisiteStateError
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
@@ -61,14 +60,14 @@ def when_settled(execute: Execute) -> Execute:
 
 
 def when_upgraded(execute: Execute, node: plan.SchemaPlan) -> Execute:
-    """Wrap a schema change so that it raises `OperationRefusedError` while a node could not read what it stores."""
+    """Wrap a schema change so that it raises `PrerequisiteStateError` while a node could not read what it stores."""
     feature = next(_new_features(node), None)
     if feature is None:
         return execute
 
     def run(context: ExecutionContext) -> Execution:
         if not context.numbers.all_upgraded():
-            raise OperationRefusedError(
+            raise PrerequisiteStateError(
                 f"{feature} needs a newer version of MyNode on all nodes", hint="Upgrade the other nodes first."
             )
         return execute(context)

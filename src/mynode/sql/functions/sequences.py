@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Final, Protocol
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.limits import LONG_BYTES
 from mynode.base.sql_errors import (
     InsufficientPrivilegeError,
     InvalidParameterValueError,
     NumericOutOfRangeError,
+    PrerequisiteStateError,
     ReadOnlyTransactionError,
     SqlError,
     WrongObjectTypeError,
@@ -64,7 +64,7 @@ def _current_value(context: _Context, of: int | str) -> int:
     sequence = _found(context, of)
     last = context.numbers.last.get(sequence.id)
     if last is None:
-        raise OperationRefusedError(f'currval of sequence "{sequence.name}" is not yet defined in this session')
+        raise PrerequisiteStateError(f'currval of sequence "{sequence.name}" is not yet defined in this session')
     return last
 
 
@@ -72,7 +72,7 @@ def _last_value(context: _Context) -> int:
     """What `nextval` last returned in this session, for any sequence."""
     last = context.numbers.last
     if not last:
-        raise OperationRefusedError("lastval is not yet defined in this session")
+        raise PrerequisiteStateError("lastval is not yet defined in this session")
     return last[next(reversed(last))]
 
 

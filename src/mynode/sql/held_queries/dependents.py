@@ -8,9 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.schema import Table, View
@@ -47,7 +46,7 @@ def watched(execute: Execute, node: plan.Plan, statement: ast.Statement, tables:
 
 def _refusing(table: Table) -> Execute:
     def run(_: ExecutionContext) -> Execution:
-        raise OperationRefusedError(
+        raise PrerequisiteStateError(
             f'materialized view "{table.name}" has not been populated',
             hint="Use the REFRESH MATERIALIZED VIEW command.",
         )

@@ -13,10 +13,15 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import CardinalityError, FeatureNotSupportedError, ObjectInUseError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    CardinalityError,
+    FeatureNotSupportedError,
+    ObjectInUseError,
+    PrerequisiteStateError,
+    SqlSyntaxError,
+)
 from mynode.mvcc.locks import EXCLUSIVE
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.catalog import current_table, discard, put_table
@@ -105,7 +110,7 @@ def _write_differences(table: Table, context: ExecutionContext) -> None:
     usable = (each for each in rows.indexes if each.index.is_unique and each.index.is_ready)
     index = next((each for each in usable if not each.index.expressions), None)
     if index is None:
-        raise OperationRefusedError(
+        raise PrerequisiteStateError(
             f'cannot refresh materialized view "{table.schema}.{table.name}" concurrently',
             hint="Create a unique index with no WHERE clause on one or more columns of the materialized view.",
         )

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from mynode.base.errors import ErrorSubject, OperationRefusedError
+from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_INDEX_COLUMNS, MAX_PARTITION_LEVELS
 from mynode.base.pausing import pause_if_due
@@ -23,6 +23,7 @@ from mynode.base.sql_errors import (
     InvalidForeignKeyError,
     InvalidObjectDefinitionError,
     InvalidTableDefinitionError,
+    PrerequisiteStateError,
     ProgramLimitExceededError,
     SqlError,
     UndefinedColumnError,
@@ -192,7 +193,7 @@ def check_index_attachment(parent: Table, name: str, action: ast.AttachPartition
     tables.need(OWNERSHIP, table)
     message = f'cannot attach index "{own}" as a partition of index "{name}"'
     if table.partition is None or table.partition.parent != parent.key:
-        raise OperationRefusedError(
+        raise PrerequisiteStateError(
             message, detail=f'Index "{own}" is not an index on any partition of table "{parent.name}".'
         )
     indexes = [

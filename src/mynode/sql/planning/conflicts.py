@@ -8,8 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from mynode.base.errors import OperationRefusedError
-from mynode.base.sql_errors import InvalidColumnReferenceError, UndefinedObjectError, WrongObjectTypeError
+from mynode.base.sql_errors import (
+    InvalidColumnReferenceError,
+    PrerequisiteStateError,
+    UndefinedObjectError,
+    WrongObjectTypeError,
+)
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
 from mynode.sql.binding.names import find_column
@@ -28,7 +32,7 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
     row = ColumnIds().of_table(table, table.name)
     unique = _unique(table, row)
     if any(index.deferrable and _is_meant(index, table, clause) for index in table.indexes):
-        raise OperationRefusedError(
+        raise PrerequisiteStateError(
             "ON CONFLICT does not support deferrable unique constraints as arbiters",
             position=clause.position,
             hint="Name a constraint that is not deferrable, or use MERGE.",

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final, assert_never
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COLUMNS
 from mynode.base.sql_errors import (
@@ -15,6 +14,7 @@ from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,
     InvalidTableDefinitionError,
+    PrerequisiteStateError,
     ProgramLimitExceededError,
     SqlSyntaxError,
     UndefinedColumnError,
@@ -96,7 +96,7 @@ def plan_alter_table(
             column = table.columns[find_column(table, change.column.name, change.column.position)]
             if column.sequence is None or column.identity is Identity.SERIAL:
                 what = f'column "{column.name}" of relation "{table.name}"'
-                raise OperationRefusedError(f"{what} is not an identity column", position=change.column.position)
+                raise PrerequisiteStateError(f"{what} is not an identity column", position=change.column.position)
             return changed_sequence(tables.catalog.sequences[column.sequence.key], options, tables, "ALTER TABLE")
     planner = _Alteration(table, tables, ids)
     for alteration in statement.alterations:
@@ -372,7 +372,7 @@ class _Alteration:
             self._change_column(ordinal, numbered(self._table, column, action.options, self._tables, set()))
         elif column.identity in (None, Identity.SERIAL):
             if not action.if_exists:
-                raise OperationRefusedError(f"{what} is not an identity column", position=action.column.position)
+                raise PrerequisiteStateError(f"{what} is not an identity column", position=action.column.position)
             self._tables.skip(f"{what} is not an identity column")
         elif action.options is not None:
             raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
@@ -499,7 +499,7 @@ class _Alteration:
         if index is None or not index.is_ready:
             raise UndefinedObjectError(f'index "{action.index.name}" does not exist', position=position)
         if index.is_constraint:
-            raise OperationRefusedError(f'index "{index.name}" is already associated with a constraint')
+            raise PrerequisiteStateError(f'index "{index.name}" is already associated with a constraint')
         if not index.is_unique or index.expressions or any(key.descending or key.nulls_first for key in index.columns):
             raise WrongObjectTypeError(
                 f'index "{index.name}" cannot become a constraint',

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import abc
 from dataclasses import replace
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
     InvalidParameterValueError,
+    PrerequisiteStateError,
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Column, Identity, Sequence, Table
@@ -63,11 +63,13 @@ def check_new_identity(column: Column, what: str, position: int) -> None:
     if column.type not in INTEGERS:
         raise InvalidParameterValueError("identity column type must be smallint, integer, or bigint", position=position)
     if column.identity not in (None, Identity.SERIAL):
-        raise OperationRefusedError(f"{what} is already an identity column", position=position)
+        raise PrerequisiteStateError(f"{what} is already an identity column", position=position)
     if (column.identity, column.default, column.generated) != (None, None, None):
-        raise OperationRefusedError(f"{what} already has a default value", position=position)
+        raise PrerequisiteStateError(f"{what} already has a default value", position=position)
     if not column.not_null:
-        raise OperationRefusedError(f"{what} must be declared NOT NULL before identity can be added", position=position)
+        raise PrerequisiteStateError(
+            f"{what} must be declared NOT NULL before identity can be added", position=position
+        )
 
 
 def is_widening(old: SqlType, new: SqlType) -> bool:

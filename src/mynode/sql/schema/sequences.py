@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateTableError,
     FeatureNotSupportedError,
     InvalidParameterValueError,
+    PrerequisiteStateError,
     UndefinedTableError,
     WrongObjectTypeError,
 )
@@ -119,7 +119,9 @@ def _owned(sequence: relation.Sequence, options: ast.SequenceOptions, tables: Ta
     table = tables.find(owner)
     tables.need(OWNERSHIP, table)
     if table.schema != sequence.schema:
-        raise OperationRefusedError("sequence must be in same schema as table it is linked to", position=owner.position)
+        raise PrerequisiteStateError(
+            "sequence must be in same schema as table it is linked to", position=owner.position
+        )
     ordinal = find_column(table, column.name, column.position)
     return replace(sequence, belongs_to=(table.key, table.columns[ordinal].slot))
 

@@ -9,9 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import CheckOptionViolationError, FeatureNotSupportedError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    CheckOptionViolationError,
+    FeatureNotSupportedError,
+    PrerequisiteStateError,
+    SqlSyntaxError,
+)
 from mynode.relation.names import qualified
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
@@ -34,13 +38,13 @@ _VERBS = {"INSERT": "insert into", "UPDATE": "update", "DELETE": "delete from"}
 
 
 def target_of(view: View, statement: ast.Change, tables: TableNames, ids: ColumnIds) -> Target:
-    """The table behind a view, or the first view with an INSTEAD OF trigger. Raises `OperationRefusedError`."""
+    """The table behind a view, or the first view with an INSTEAD OF trigger. Raises `PrerequisiteStateError`."""
     event, levels, names = type(statement).__name__.upper(), list[Level](), [tables]
     while not view.has_instead_of(event):
         level = level_of(view, tables.catalog)
         if isinstance(level, str):
             hint = f"Give the view an INSTEAD OF {event} trigger."
-            raise OperationRefusedError(f'cannot {_VERBS[event]} view "{view.name}"', detail=level, hint=hint)
+            raise PrerequisiteStateError(f'cannot {_VERBS[event]} view "{view.name}"', detail=level, hint=hint)
         levels.append(level)
         names.append(names[-1].in_view(view))
         if (below := names[-1].view(level.named.table)) is None:

@@ -13,7 +13,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final, TypeAlias
 
-from mynode.base.errors import ErrorSubject, MyNodeError, OperationRefusedError
+from mynode.base.errors import ErrorSubject, MyNodeError
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -174,7 +174,7 @@ class Interpreter:
         savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
         try:
             return self._without_end(node.body)
-        except (SqlError, OperationRefusedError) as error:
+        except SqlError as error:
             handler = _handler_for(error, node.handlers)
             if handler is None:
                 raise
