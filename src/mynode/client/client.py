@@ -86,7 +86,7 @@ class Client:
         """Run one statement in a transaction of its own, and return its whole result.
 
         Args:
-            parameters: values for `?` or `$1`, …; docs/clients.md lists the accepted types.
+            parameters: values for `?` or `$1`, …; docs/python.md lists the accepted types.
             timeout: seconds for all attempts together; None uses the client's default.
 
         Raises:
