@@ -1,6 +1,8 @@
 # MyNode's commands. Each sets up what it needs in .venv first; `make` alone lists them.
 
 BIN := .venv/bin
+# Each worker begins with a stretch of neighbouring tests, so one of them runs the clusters, one after another.
+PARALLEL := --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
@@ -25,8 +27,11 @@ bench: .venv/.runtime ## Measure writes and reads on that cluster, 10 seconds ea
 versus: .venv/.runtime ## Measure five nodes against a replicated PostgreSQL; needs its server, pgbench and sysbench
 	@$(BIN)/python benches/postgres.py $(OPTIONS)
 
+# Without cached bytecode, each worker and each node that a test starts would compile hundreds of modules.
+unit floors soak: export PYTHONDONTWRITEBYTECODE :=
+
 test: .venv/.dev ## Run lint, types and all tests
-	@log=$$(mktemp); $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \
+	@log=$$(mktemp); nice $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \
 	$(MAKE) --no-print-directory unit; tests=$$?; \
 	wait $$lint || { cat $$log; tests=1; }; rm $$log; exit $$tests
 
@@ -37,17 +42,17 @@ lint: .venv/.dev ## Check style, types and layers
 	$(BIN)/lint-imports
 
 unit: .venv/.dev ## Run all tests, with a worker for each processor and one for the clusters, which mostly wait
-	@$(BIN)/python -m compileall -q src tests # else each node a test starts may compile 500 modules
-	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --maxprocesses 8 --dist loadgroup $(PYTEST_FLAGS)
+	@$(BIN)/python -m compileall -q -j 0 src
+	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(PARALLEL) $(PYTEST_FLAGS)
 
 floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowest version of each dependency; needs Python 3.11
 	$(BIN)/python -m venv --clear .venv-floors
 	$(BIN)/python tools/floors.py >.venv-floors/floors.txt
 	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[test]'
-	.venv-floors/bin/pytest $(or $(TESTS),--numprocesses auto --maxprocesses 8 --dist loadgroup)
+	.venv-floors/bin/pytest $(or $(TESTS),--numprocesses auto $(PARALLEL))
 
 soak: .venv/.dev ## Run the long forms of all tests, and the async tests with other schedules
-	MYNODE_LONG=1 $(BIN)/pytest --numprocesses auto --maxprocesses 8 --dist loadgroup
+	MYNODE_LONG=1 $(BIN)/pytest --numprocesses auto $(PARALLEL)
 	@for round in 1 2 3 4 5; do \
 	(set -x; $(BIN)/pytest tests/integration tests/unit -m trio --schedule $$(date +%s) --numprocesses auto --maxprocesses 8) || exit; done
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import importlib
 import re
 from pathlib import Path
@@ -23,7 +22,7 @@ DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 AT_MOST = {
     r"# type: ignore": 0,
     r"# noqa": 10,
-    r"(?<![\w.])(?<!def )cast\(": 6,
+    r"cast\((?<![\w.]cast\()(?<!def cast\()": 6,
 }
 """Ways around the checkers, and how often the sources may take them."""
 
@@ -40,7 +39,7 @@ def relative(path: Path) -> str:
 
 
 def test_modules_say_what_they_are() -> None:
-    assert [relative(path) for path in SOURCES if not ast.get_docstring(ast.parse(path.read_text("utf-8")))] == []
+    assert [relative(path) for path in SOURCES if not re.match(r'r?"""\S', path.read_text("utf-8"))] == []
 
 
 def test_nothing_is_left_unfinished_or_swallowed() -> None:

@@ -90,7 +90,7 @@ async def test_from_one_node_to_seven_and_back_under_load(autojump_clock: MockCl
         for node_id in range(2, 8):
             await cluster.join(node_id)
         options = ClientOptions(spread="round_robin")
-        async with open_client(cluster.transports(), options) as client, load(client, pause_s=0.02) as work:
+        async with open_client(cluster.transports(), options) as client, load(client) as work:
             for node_id in range(2, 8):
                 await change(cluster, ChangeKind.ADD_LEARNER, node_id)
                 await change(cluster, ChangeKind.PROMOTE, node_id)
@@ -108,7 +108,7 @@ async def test_from_one_node_to_seven_and_back_under_load(autojump_clock: MockCl
 async def test_a_client_of_the_first_node_only_goes_on_without_it(autojump_clock: MockClock) -> None:
     async with cluster_of(1) as cluster:
         first = cluster.transports()
-        async with open_client(first, make_transport=cluster.transport) as client, load(client, pause_s=0.02) as work:
+        async with open_client(first, make_transport=cluster.transport) as client, load(client) as work:
             for node_id in range(2, 6):
                 await add(cluster, node_id)
             for node_id in (1, 2):
@@ -237,7 +237,7 @@ async def test_a_node_whose_directory_was_emptied_is_kept_out(autojump_clock: Mo
     async with (
         cluster_of(3) as cluster,
         open_client(cluster.transports()) as client,
-        load(client, pause_s=0.02) as work,
+        load(client) as work,
     ):
         await work.more(20)
         leader = await cluster.leader()

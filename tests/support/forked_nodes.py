@@ -33,9 +33,7 @@ STEADY_LEADER = {"election_ticks": 200}
 """Settings for tests that expect no election: a busy machine may stall the leader for more than the usual second."""
 
 _CONTEXT = multiprocessing.get_context("forkserver")
-_CONTEXT.set_forkserver_preload(
-    ["mynode.cli", "mynode.cli.subcommands", "mynode.cluster.node_process", "mynode.rpc.server"]
-)
+_CONTEXT.set_forkserver_preload(["tests.support.preloaded"])
 
 
 class ForkedProcess:

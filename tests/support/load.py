@@ -19,7 +19,7 @@ class Load:
     """Inserts rows and reads each back. An error of any request ends the run.
 
     Args:
-        pause_s: between two rows of a worker. In virtual time, where clients never think, it saves most of the work.
+        pause_s: between two rows of a worker. Without it, the load would take all the processor time that it can get.
 
     Attributes:
         written: ids of the acknowledged rows.
@@ -53,7 +53,7 @@ class Load:
 
 
 @asynccontextmanager
-async def load(client: Client, workers: int = 4, *, pause_s: float = 0) -> AsyncIterator[Load]:
+async def load(client: Client, workers: int = 4, *, pause_s: float = 0.02) -> AsyncIterator[Load]:
     """Work during the block; afterwards every acknowledged row is there once, and no other."""
     await client.execute(CREATE)
     work = Load(client, pause_s)
