@@ -32,7 +32,7 @@ from mynode.base.sql_errors import (
     SqlError,
     SqlSyntaxError,
 )
-from mynode.postgres import replies
+from mynode.postgres import function_calls, replies
 from mynode.postgres.copying import Copying, is_copy
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import type_name_of
@@ -48,6 +48,7 @@ from mynode.postgres.requests import (
     Describe,
     Execute,
     Flush,
+    FunctionCall,
     Malformed,
     Parse,
     Password,
@@ -159,6 +160,8 @@ class PostgresConnection:
                 await self._execute(self._portal(request.portal), request.max_rows)
             case Query(sql):
                 await self._query(sql)
+            case FunctionCall():
+                await self._call(request)
             case Parse():
                 await self._parse(request)
             case Describe(is_portal, name):
@@ -298,6 +301,11 @@ class PostgresConnection:
                 await self._run(text, is_last=number == len(statements))
             except StatementFailed as failed:
                 raise failed.moved(offset) from None
+        await self._session.end_implicit(commits=True)
+        self._ready()
+
+    async def _call(self, request: FunctionCall) -> None:
+        self._exchange.replies += await function_calls.call(request, self._session)
         await self._session.end_implicit(commits=True)
         self._ready()
 
@@ -500,4 +508,4 @@ def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:
 
 
 def _is_simple(request: Request) -> bool:
-    return isinstance(request, Query) or (isinstance(request, Malformed) and request.is_query)
+    return isinstance(request, Query | FunctionCall) or (isinstance(request, Malformed) and request.is_query)

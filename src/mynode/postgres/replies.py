@@ -12,6 +12,7 @@
 | `I`   | the query was empty    | `H`   | copy out: data follows                   |
 | `E`   | error                  | `d`   | data of a copy                           |
 | `N`   | notice                 | `c`   | end of the copy                          |
+| `V`   | a function's result    |       |                                          |
 
 For example, `command_complete("SELECT 1")` is `C`, 00 00 00 0D, `SELECT 1`, 00.
 """
@@ -62,6 +63,11 @@ class WireColumn(Frozen):
 def message(kind: bytes, body: bytes = b"") -> bytes:
     """A message of this kind, with its length."""
     return _HEADER.pack(kind, len(body) + 4) + body
+
+
+def function_result(value: bytes | None) -> bytes:
+    """The reply to a `FunctionCall`."""
+    return message(b"V", _INT32.pack(-1) if value is None else _INT32.pack(len(value)) + value)
 
 
 def _text(text: str) -> bytes:

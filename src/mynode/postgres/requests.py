@@ -11,7 +11,7 @@ connection have no type byte: after the length, a number says what they are (see
 | `D`   | `Describe` a statement or a portal     | `p`   | `Password`, or a part of SASL    |
 | `E`   | `Execute` a portal                     | `X`   | `Terminate`                      |
 | `C`   | `Close` a statement or a portal        | `S`   | `Sync`                           |
-| `H`   | `Flush`                                | `F`   | an old function call: rejected   |
+| `H`   | `Flush`                                | `F`   | `FunctionCall`                   |
 
 For example, `Q`, 00 00 00 0D, `SELECT 1`, 00 is `Query("SELECT 1")`.
 """
@@ -26,7 +26,7 @@ from typing import Final, TypeAlias
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
-from mynode.base.sql_errors import CharacterNotInRepertoireError, FeatureNotSupportedError, ProgramLimitExceededError
+from mynode.base.sql_errors import CharacterNotInRepertoireError, ProgramLimitExceededError
 
 MAX_OPENING_BYTES: Final = 10_000
 """The longest request before the client's start-up, as in PostgreSQL."""
@@ -163,6 +163,15 @@ class Password(Frozen):
     data: bytes
 
 
+class FunctionCall(Frozen):
+    """Calls the function with this oid. The other fields are as in `Bind`."""
+
+    function: int
+    formats: tuple[int, ...]
+    values: tuple[bytes | None, ...]
+    result_format: int
+
+
 class Terminate(Frozen):
     """The client leaves."""
 
@@ -191,6 +200,7 @@ Request: TypeAlias = (
     | CopyDone
     | CopyFail
     | Password
+    | FunctionCall
     | Terminate
     | Malformed
 )
@@ -301,7 +311,7 @@ class RequestReader:
         return _parse(kind, buffer)
 
     def _can_skip(self, kind: int, length: int) -> bool:
-        return kind in b"QPBd" and self._max_bytes < length <= MAX_SKIPPED_BYTES
+        return kind in b"QPBFd" and self._max_bytes < length <= MAX_SKIPPED_BYTES
 
     def _too_long(self, kind: int, length: int) -> Request:
         """What stands for a request with this header. Raises `SynchronizationLostError` if the header is nonsense."""
@@ -316,7 +326,7 @@ class RequestReader:
             f"a statement with its values has {length:,} bytes, but the limit is {self._max_bytes:,}",
             hint="Send fewer rows at a time, or split a long value into several rows.",
         )
-        return Malformed(error, kind == ord("Q"))
+        return Malformed(error, kind in b"QF")
 
 
 def _parse_opening(code: int, body: bytes) -> Opening:
@@ -347,7 +357,7 @@ def _parse(kind: int, body: bytes | bytearray) -> Request:
         request = _PARSERS[kind](fields)
         fields.end()
     except (struct_error, ValueError):
-        return Malformed(ProtocolViolationError("insufficient data left in message"), kind == ord("Q"))
+        return Malformed(ProtocolViolationError("insufficient data left in message"), kind in b"QF")
     except MyNodeError as error:
         return Malformed(error.with_traceback(None), kind in b"QF")
     return request
@@ -459,8 +469,8 @@ def _parse_sync(fields: _Fields) -> Sync:
     return Sync()
 
 
-def _parse_call(_: _Fields) -> Request:
-    raise FeatureNotSupportedError("large objects and fast-path calls are not supported", hint="Use BYTEA and SELECT.")
+def _parse_call(fields: _Fields) -> FunctionCall:
+    return FunctionCall(fields.int32(), fields.formats(), fields.values(), _formats([fields.count()])[0])
 
 
 _OID: Final = Struct("!I")

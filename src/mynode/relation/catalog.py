@@ -57,6 +57,7 @@ from mynode.relation.keys import (
     temporary_changed_key,
 )
 from mynode.relation.names import (
+    INTERNAL,
     PUBLIC,
     TEMPORARY,
     RelationKey,
@@ -110,6 +111,7 @@ class Catalog:
         routines: all functions and procedures, by id.
         additions: the extensions and text search objects.
         has_row_security: whether any table has. Only then does a plan depend on who runs it.
+        internal_tables: those that hold large objects, by name. They are not among `tables`.
         present: in a query of the past, the newest catalog, whose policies also apply.
         derived: a cache for data that other modules compute from this catalog.
     """
@@ -126,6 +128,7 @@ class Catalog:
     routines: Mapping[int, Routine] = field(default_factory=dict)
     additions: Additions = NO_ADDITIONS
     has_row_security: bool = False
+    internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
@@ -183,6 +186,7 @@ class Catalog:
             records.update(source.writes.in_range(low, high))
         relations = [decode_relation(record) for record in records.values() if record is not None]
         tables = {relation.key: relation for relation in relations if isinstance(relation, Table)}
+        internal = {table.name: tables.pop(table.key) for table in list(tables.values()) if table.schema == INTERNAL}
         views = {relation.key: relation for relation in relations if isinstance(relation, View)}
         known = {name: _database(source, number, name) for name, number in databases(source).items()}
         return cls(
@@ -198,6 +202,7 @@ class Catalog:
             routines=_routines(source, database),
             additions=decode_additions(_record(source, additions_key(database))),
             has_row_security=any(table.has_row_security for table in tables.values()),
+            internal_tables=internal,
         )
 
     def relations(self) -> Iterator[Table | View | Sequence]:

@@ -12,7 +12,7 @@ A statement that needs many numbers asks for more with each message, and returns
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
 import msgpack
@@ -36,11 +36,14 @@ from mynode.relation.counter_records import (
     counter_key,
 )
 from mynode.relation.schema import Sequence
-from mynode.values.types import INTEGER, MAX_INTEGER
+from mynode.values.types import INTEGER, MAX_INTEGER, MAX_OID
 
 _FIRST_TAKEN_ID: Final = 2**29 + 1
+_FIRST_OID: Final = 2**24
 _IDS: Final = Sequence(0, "ids", INTEGER, 0, _FIRST_TAKEN_ID, 1, 1, MAX_INTEGER, cache=FIRST_COUNTER_BLOCK)
 """Ids of tables. Oids must stay below 2**31, because some clients read them as signed integers."""
+_OIDS: Final = replace(_IDS, counter=MAX_OID, first=_FIRST_OID, minimum=_FIRST_OID, cycles=True)
+"""Oids of large objects. No other counter can have this id."""
 
 
 class NumberSource(Protocol):
@@ -159,6 +162,10 @@ class Numbers:
         Ids from the catalog's own counter are smaller.
         """
         return self._take(_IDS)
+
+    def take_oid(self) -> int:
+        """An oid for a large object. It may be in use, because clients can choose oids and the numbers wrap around."""
+        return self._take(_OIDS)
 
     def _take(self, sequence: Sequence) -> int:
         pool, counter, numbering = self._pool, sequence.counter, Numbering.of(sequence)

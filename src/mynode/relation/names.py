@@ -33,6 +33,8 @@ SearchPath: TypeAlias = tuple[str, ...]
 
 PUBLIC: Final = "public"
 """The schema that every new database has."""
+INTERNAL: Final = "pg_catalog"
+"""The schema of the tables in which MyNode itself keeps rows. No statement can name them."""
 TEMPORARY: Final = "pg_temp"
 """The name by which every session knows the schema of its own temporary tables."""
 _SEPARATOR: Final = "\0"

@@ -53,6 +53,7 @@ PRIVILEGES: Final = {
 }
 """The names of the privileges, in PostgreSQL's order."""
 OF_TABLES: Final = "arwdDxt"
+OF_LARGE_OBJECTS: Final = "rw"
 OF_SEQUENCES: Final = "rwU"
 OF_SCHEMAS: Final = "UC"
 OF_DATABASES: Final = "CTc"

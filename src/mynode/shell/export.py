@@ -12,8 +12,9 @@ from __future__ import annotations
 import re
 import sys
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import ExitStack
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import BinaryIO, Final, Literal
@@ -24,14 +25,14 @@ from mynode.base.disk import durable
 from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
-from mynode.base.limits import MIB
+from mynode.base.limits import KIB, MIB
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.parameters import checked
 from mynode.client.session import Session
 from mynode.client.statement import Limit
 from mynode.cluster.progress import Progress
 from mynode.observability.logging import log_warnings_only
-from mynode.session.api import ColumnInfo, Row
+from mynode.session.api import ColumnInfo, Row, Value
 from mynode.shell.copying import RowWriter, copy_statement
 from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
@@ -39,6 +40,8 @@ from mynode.trio import connect
 
 _COPY_BYTES: Final = 2 * MIB
 """After this much data, a new COPY begins, so that versions of MyNode without large transactions can load the file."""
+_FIRST_PIECE_BYTES: Final = 8 * KIB
+_PIECE_BYTES: Final = 256 * KIB
 _TIMEOUT_S: Final = 24 * 3600.0
 _SETTINGS: Final = (
     "search_path = public",
@@ -249,11 +252,32 @@ async def _write_sql(session: Session, schema: _Schema, file: BinaryIO, progress
             progress.add(len(rows), len(data))
         if size:
             file.write(b"\\.\n")
+    await _write_large_objects(session, schema.version, write)
     write(schema.after)
     if schema.defaults:
         file.write(b"-- The database has these stored defaults. To restore them, remove the dashes.\n")
         write("-- " + re.sub(r"\r|\n", "\n-- ", statement) for statement in schema.defaults)
     file.flush()
+
+
+async def _write_large_objects(session: Session, version: Version, write: Callable[[Iterable[str]], None]) -> None:
+    """Most objects are short, so the first piece of all of them comes from one query."""
+    source = f"FROM pg_largeobject_metadata AS OF SYSTEM TIME {version}"
+    if not (await session.execute(f"SELECT 1 {source} LIMIT 1")).rows:
+        return  # An older node has no `lo_get`.
+    longer: list[Value] = []
+    query = checked(f"SELECT oid, encode(lo_get(oid, 0, {_FIRST_PIECE_BYTES}), 'hex') {source}", ())
+    async with session.stream_within(Limit(trio.current_time() + _TIMEOUT_S), query) as batches:
+        async for rows in batches:
+            write(f"SELECT lo_from_bytea({oid!s}, decode('{data!s}', 'hex'))" for oid, data in rows)
+            longer += [oid for oid, data in rows if len(str(data)) == 2 * _FIRST_PIECE_BYTES]
+    for oid in longer:
+        for offset in count(_FIRST_PIECE_BYTES, _PIECE_BYTES):
+            piece = f"SELECT encode(lo_get(oid, ?, {_PIECE_BYTES}), 'hex') {source} WHERE oid = ?"
+            ((data,),) = (await session.execute(piece, (offset, oid))).rows
+            if not data:
+                break
+            write([f"SELECT lo_put({oid!s}, {offset}, decode('{data!s}', 'hex'))"])
 
 
 def _options(text: str) -> ast.CopyOptions:

@@ -91,7 +91,7 @@ def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
     if found is None:
         found = catalog.derived[shared_tables] = {
             row_prefix(table.id): (table, table_record_key(table.key, catalog.database))
-            for table in catalog.tables.values()
+            for table in (*catalog.tables.values(), *catalog.internal_tables.values())
             if not is_temporary(table.schema)
         }
     return found

@@ -18,6 +18,7 @@ __all__ = [
     "extensions",
     "held_queries",
     "inverted",
+    "large_objects",
     "materialized",
     "partitions",
     "policies",
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from mynode.sql.extensions import api as extensions
     from mynode.sql.held_queries import api as held_queries
     from mynode.sql.inverted import api as inverted
+    from mynode.sql.large_objects import api as large_objects
     from mynode.sql.materialized import api as materialized
     from mynode.sql.partitions import api as partitions
     from mynode.sql.policies import api as policies
@@ -45,6 +47,7 @@ else:
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
     held_queries = LateModule("mynode.sql.held_queries.api", "materialized views and policies")
+    large_objects = LateModule("mynode.sql.large_objects.api", "large objects")
     materialized = LateModule("mynode.sql.materialized.api", "materialized views")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")

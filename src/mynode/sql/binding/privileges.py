@@ -27,6 +27,7 @@ from mynode.relation.roles import (
     SELECT,
     SUPERUSER,
     USAGE,
+    Grant,
     Identity,
     Role,
     identity,
@@ -201,15 +202,23 @@ def has_privilege(
     catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
 ) -> bool:
     """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
+    grants = () if isinstance(on, UserType) else on.grants
+    return is_granted(catalog, role, on.owner, grants, privilege, may_pass_on=may_pass_on)
+
+
+def is_granted(
+    catalog: Catalog, role: Role, owner: int, grants: abc.Iterable[Grant], privilege: str, *, may_pass_on: bool
+) -> bool:
+    """`has_privilege` for an object with this owner and these grants."""
     if role.is_superuser:
         return True
     ids = _reached(catalog, role)
-    if on.owner in ids:
+    if owner in ids:
         return True
-    if privilege == OWNERSHIP or isinstance(on, UserType):
+    if privilege == OWNERSHIP:
         return False
     wanted = privilege + "*" * may_pass_on
-    return any(wanted in grant.privileges for grant in on.grants if grant.role in ids or grant.role == EVERYBODY)
+    return any(wanted in grant.privileges for grant in grants if grant.role in ids or grant.role == EVERYBODY)
 
 
 def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:

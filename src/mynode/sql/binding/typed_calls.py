@@ -9,12 +9,17 @@ from collections.abc import Sequence
 from typing import Final
 
 from mynode.base.sql_errors import DatatypeMismatchError, SqlSyntaxError
+from mynode.relation.names import INTERNAL
+from mynode.relation.routines import Routine
+from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import coerce, common_type
-from mynode.sql.binding.late import text_search
+from mynode.sql.binding.late import CALLED, text_search
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.large_objects import WITH_EFFECTS
 from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
+from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import (
     ANY,
@@ -30,11 +35,17 @@ from mynode.values.types import (
     TSQUERY,
     TSVECTOR,
     UNKNOWN,
+    VOID,
     Category,
     SqlType,
 )
 
 _CONCATENATED: Final = frozenset((JSONB, HSTORE, TSVECTOR, TSQUERY))
+_AS_ROUTINE: Final = (
+    Routine(id=NO_ID, schema=INTERNAL, name="", kind="function", parameters=(), result=VOID.oid),
+    ast.FunctionCall("", (), False, False, None, (), 0),
+)
+"""Stands for the call of a built-in function that writes."""
 
 
 class TypedCalls:
@@ -67,6 +78,8 @@ class TypedCalls:
 
     def call_of(self, function: Function, operands: Sequence[Expression], positions: Sequence[int]) -> Call:
         """A call of a function that is already chosen. `positions` can be shorter than `operands`."""
+        if function.volatile and function.name in WITH_EFFECTS:
+            CALLED.get([]).append(_AS_ROUTINE)
         padded = [*positions, *[0] * (len(operands) - len(positions))]
         parameters = function.parameters_for(len(operands))
         return Call(

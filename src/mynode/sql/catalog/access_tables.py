@@ -51,10 +51,12 @@ def access_list(on: Object, objects: CatalogObjects) -> Value:
     ):
         return None
     owner = [Grant(on.owner, "".join(letter for letter in PRIVILEGES if letter in _OF_OWNERS[type(on)]))]
-    return _access_texts([*owner, *on.grants], on.owner, objects)
+    return access_texts([*owner, *on.grants], on.owner, objects)
 
 
-def _access_texts(grants: Iterable[Grant], grantor: int, objects: CatalogObjects) -> tuple[str, ...]:
+def access_texts(grants: Iterable[Grant], grantor: int, objects: CatalogObjects) -> tuple[str, ...]:
+    """Each grant as an `aclitem`."""
+
     def name(role: int) -> str:
         return "" if role == EVERYBODY else quoted(objects.role_name(role))
 
@@ -130,7 +132,7 @@ def _defaults(objects: CatalogObjects) -> Iterator[Row]:
     places += [(objects.schemas.get(name, 0), name, each.default_grants) for name, each in catalog.schemas.items()]
     found = [(oid, each) for oid, name, own in places for each in (*own, *old_defaults(catalog.roles, name))]
     for number, (schema, default) in enumerate(found):
-        texts = _access_texts(default.grants, default.creator, objects)
+        texts = access_texts(default.grants, default.creator, objects)
         yield FIRST_ID + default.creator * 1_000 + number, default.creator, schema, default.kind, texts
 
 

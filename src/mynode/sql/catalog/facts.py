@@ -18,7 +18,7 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
-from mynode.sql.binding.late import partitions, policies, routines
+from mynode.sql.binding.late import large_objects, partitions, policies, routines
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
@@ -299,6 +299,8 @@ class CatalogFacts:
         return self._objects.relation(parts[-2] if len(parts) > 1 else None, parts[-1]) if parts else None
 
     def comment(self, oid: int, catalog: str | None, part: int) -> str | None:
+        if catalog == "pg_largeobject" and self._objects.catalog.internal_tables:
+            return large_objects.comment_on(oid, self._objects.catalog, self._transaction)
         owner = None if catalog is None else self._objects.relation(None, catalog)
         if catalog is not None and owner is None:
             return None

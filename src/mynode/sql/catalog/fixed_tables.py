@@ -25,6 +25,7 @@ from mynode.sql.catalog.user_types import label_rows, user_type_rows, user_types
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.conversions import is_same_value
 from mynode.sql.functions.function import Aggregate
+from mynode.sql.functions.large_objects import LARGE_OBJECTS
 from mynode.sql.functions.registry import AGGREGATES, FUNCTIONS
 from mynode.values.arrays import Vector
 from mynode.values.casts import CastLevel, find_cast
@@ -164,6 +165,7 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
     }
     aggregates = {(aggregate.name, *map(str, _parameters(aggregate))): aggregate for aggregate in AGGREGATES}
     oids = checksum_oids(iter(called.keys() | aggregates.keys()))
+    oids |= {(each.name, *map(str, each.parameters)): oid for oid, each in LARGE_OBJECTS.items()}
     for key, function in called.items():
         pause_if_due()
         change = "v" if function.volatile else "s" if function.takes_context else "i"

@@ -22,6 +22,7 @@ from mynode.relation.roles import (
     EVERYBODY,
     EXECUTE,
     OF_DATABASES,
+    OF_LARGE_OBJECTS,
     OF_SCHEMAS,
     OF_SEQUENCES,
     OF_TABLES,
@@ -35,7 +36,7 @@ from mynode.relation.roles import (
 )
 from mynode.relation.routines import USUAL_GRANTS
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import large_objects, routines
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.privileges import (
     Needs,
@@ -62,6 +63,7 @@ _OF_KINDS: Final = {
     "SCHEMA": OF_SCHEMAS,
     "DATABASE": OF_DATABASES,
     "SEQUENCE": OF_SEQUENCES,
+    "LARGE OBJECT": OF_LARGE_OBJECTS,
     **dict.fromkeys(_ROUTINES, EXECUTE),
 }
 _FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S", "FUNCTION": "f", "ROUTINE": "f"}
@@ -94,6 +96,7 @@ class _AccessChange:
     """The execution of one statement."""
 
     def __init__(self, context: ExecutionContext) -> None:
+        self._context = context
         self._transaction = context.transaction
         self._catalog = context.catalog()
         self._names = TableNames(self._catalog)
@@ -110,6 +113,9 @@ class _AccessChange:
             case ast.ChangeOwner("TYPE" | "DOMAIN" as kind, name, owner):
                 self._give_type(name, role_named(self._catalog, owner), only_domain=kind == "DOMAIN")
                 return Completion(f"ALTER {kind}", -1)
+            case ast.ChangeOwner("LARGE OBJECT", name, owner):
+                large_objects.change_owner(self._context, name.name, role_named(self._catalog, owner))
+                return Completion("ALTER LARGE OBJECT", -1)
             case ast.ChangeOwner(kind, name, if_exists=True) if not self._names.has(name) and not self._names.sequence(
                 name
             ):
@@ -132,6 +138,10 @@ class _AccessChange:
 
     def _grant(self, statement: ast.Grant) -> None:
         change = self._change(statement)
+        if statement.objects.kind == "LARGE OBJECT":
+            for name in statement.objects.names or ():
+                large_objects.change_grants(self._context, name.name, self._letters(statement), change)
+            return
         for on in self._objects(statement.objects):
             pause_if_due()
             for letter in self._letters(statement):
@@ -219,6 +229,8 @@ class _AccessChange:
             lambda each: replace(each, owner=new) if each.owner in old else each
         )
         put_additions(self._transaction, additions)
+        if self._catalog.internal_tables:
+            large_objects.change_owned(self._context, old, new)
         for on in list(objects_in(self._catalog)):
             pause_if_due()
             changed = replace(on, owner=new) if on.owner in old else on
@@ -249,6 +261,8 @@ class _AccessChange:
                 f"DROP OWNED only revokes privileges, but the role owns {owned.name}",
                 hint="Drop what the role owns, or REASSIGN OWNED first.",
             )
+        if self._catalog.internal_tables:
+            large_objects.change_owned(self._context, ids, None)
         for on in objects:
             pause_if_due()
             changed = replace(on, grants=_without(on.grants, ids))

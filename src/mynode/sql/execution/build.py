@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.relation.catalog import Catalog, relation_keys
-from mynode.relation.names import RelationKey, name_of, schema_of, search_path
+from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
 from mynode.relation.records import scan_decoder
 from mynode.relation.routines import Routine
@@ -214,7 +214,7 @@ class Builder:
                 return schema_changes.nothing(tag)
             case plan.ShowTables():
                 return select(
-                    operators.value_rows(lambda context: list(map(_shown, relation_keys(context.transaction)))),
+                    operators.value_rows(_shown_tables),
                     [0],
                     tag="SHOW",
                 )
@@ -790,6 +790,10 @@ def _is_repeatable(subquery: plan.QueryNode, used: Set[PlanColumn]) -> bool:
     if not used:
         return True
     return not any(column.type in _INEXACT for column in used) and not is_volatile_plan(subquery)
+
+
+def _shown_tables(context: ExecutionContext) -> list[Row]:
+    return [_shown(key) for key in relation_keys(context.transaction) if schema_of(key) != INTERNAL]
 
 
 def _shown(key: RelationKey) -> Row:

@@ -15,7 +15,7 @@ DEFERRED` and `… IMMEDIATE`, which defer the references from a table to itself
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, TypeAlias
 
 from mynode.base.pausing import with_pauses
@@ -34,6 +34,7 @@ from mynode.values.types import Row
 
 if TYPE_CHECKING:
     from mynode.sql.execution.context import ExecutionContext
+    from mynode.sql.large_objects.functions import Descriptor
 
 PendingTrigger: TypeAlias = tuple[Trigger, Callable[["ExecutionContext"], object]]
 """A constraint trigger, and the function that fires it for one row."""
@@ -42,16 +43,21 @@ PendingTrigger: TypeAlias = tuple[Trigger, Callable[["ExecutionContext"], object
 class Deferral:
     """The values that a transaction must still check, and the effects of its SET CONSTRAINTS.
 
+    Attributes:
+        descriptors: the transaction's open large objects. They are here because they, too, must be restored for a
+            savepoint and for a statement that runs again. The mapping is replaced, never changed.
+
     Invariant: the schema does not change while there are notes, so their names of tables and constraints stay valid.
     """
 
-    __slots__ = ("_all", "_named", "_notes", "_pending", "_triggers", "is_copying")
+    __slots__ = ("_all", "_named", "_notes", "_pending", "_triggers", "descriptors", "is_copying")
 
     def __init__(self) -> None:
         self._notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
         self._all: bool | None = None
         self._named: dict[str, bool] = {}
         self.is_copying = False
+        self.descriptors: Mapping[int, Descriptor] = {}
         self._triggers: list[PendingTrigger] = []
         self._pending = 0
         """How many of `_triggers` count. Snapshots share the list, and each knows its own length."""
@@ -74,7 +80,7 @@ class Deferral:
         """Go back to the state of a snapshot."""
         self._notes, self._all, self._named = dict(other._notes), other._all, dict(other._named)
         self._triggers, self._pending = other._triggers, other._pending
-        self.is_copying = other.is_copying
+        self.is_copying, self.descriptors = other.is_copying, other.descriptors
 
     def postpone(self, pending: PendingTrigger) -> None:
         """Fire a deferred trigger when the constraints are checked."""

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from importlib import import_module
+from itertools import chain
 from types import ModuleType
 from typing import Final, TypeAlias
 
@@ -12,6 +13,7 @@ from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql import plan
+from mynode.sql.binding.late import large_objects
 from mynode.sql.catalog.activity import CLUSTER_TABLES
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import LIVE_TABLES, VALUES_TABLE, completed, live_rows, system_rows, system_rows_with
@@ -54,7 +56,18 @@ def catalog_rows(name: str, unused: frozenset[int]) -> Batches:
     if name in LIVE_TABLES:
         return lambda context: in_batches(_live_rows(name, context))
     changing = _changing(name, unused)
-    return lambda context: in_batches(_with_state(system_rows(name, context.objects()), changing, context))
+    return lambda context: chain(
+        in_batches(_with_state(system_rows(name, context.objects()), changing, context)),
+        _of_large_objects(name, context),
+    )
+
+
+def _of_large_objects(
+    name: str, context: ExecutionContext, key: tuple[int, Value] | None = None
+) -> Iterable[list[Row]]:
+    if name not in OF_LARGE_OBJECTS or not (catalog := context.objects().catalog).internal_tables:
+        return ()
+    return large_objects.system_rows(name, catalog, context.transaction, key)
 
 
 def _estimated_rows(context: ExecutionContext, row: Row) -> int:
@@ -66,6 +79,9 @@ def _activity(column: str, context: ExecutionContext, row: Row) -> Value:
     return found
 
 
+OF_LARGE_OBJECTS: Final = frozenset(
+    f"pg_catalog.pg_{name}" for name in ("largeobject", "largeobject_metadata", "description")
+)
 _State: TypeAlias = Callable[[ExecutionContext, Row], Value]
 _OF_ANALYZE: Final = ("n_mod_since_analyze", "last_analyze", "last_autoanalyze", "analyze_count", "autoanalyze_count")
 _OF_TABLES: Final[Mapping[str, _State]] = {
@@ -114,7 +130,8 @@ def catalog_rows_with(
         (wanted,) = value(context)
         if name in LIVE_TABLES or ordinal in changing:
             return ([row for row in batch if row[ordinal] == wanted] for batch in every(context))
-        return in_batches(_with_state(system_rows_with(name, ordinal, wanted, context.objects()), changing, context))
+        rows = _with_state(system_rows_with(name, ordinal, wanted, context.objects()), changing, context)
+        return chain(in_batches(rows), _of_large_objects(name, context, (ordinal, wanted)))
 
     return run
 

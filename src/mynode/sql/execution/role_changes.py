@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from itertools import islice
 from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due
@@ -24,10 +25,12 @@ from mynode.base.sql_errors import (
     ObjectInUseError,
     ReservedNameError,
 )
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_id, put_role
 from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
 from mynode.relation.roles import ALWAYS, EVERYBODY, OWNERSHIP, SUPERUSER_ID, Membership, Role, identity, reached
 from mynode.relation.schema import Database, Schema
+from mynode.sql.binding.late import large_objects
 from mynode.sql.binding.privileges import (
     KINDS,
     current_role,
@@ -255,12 +258,13 @@ class _RoleChange:
 
     def _check_unused(self, role: Role) -> None:
         """Raises `DependentObjectsError` if the role has objects or privileges in any database."""
-        uses = list(_uses(self.catalog, role))
+        uses = list(islice(_uses(self.catalog, role, self._transaction), _MOST_SHOWN))
         for database in self.catalog.databases.values():
             if database.id != self.catalog.database:
                 pause_if_due()
                 other = Catalog.load(self._transaction.view, database.id)
-                uses += [f"{use} in database {database.name}" for use in _uses(other, role)]
+                there = islice(_uses(other, role, self._transaction), _MOST_SHOWN)
+                uses += [f"{use} in database {database.name}" for use in there]
         if uses:
             raise DependentObjectsError(
                 f'role "{role.name}" cannot be dropped because some objects depend on it',
@@ -272,7 +276,9 @@ class _RoleChange:
 _MOST_SHOWN: Final = 20
 
 
-def _uses(catalog: Catalog, role: Role) -> Iterator[str]:
+def _uses(catalog: Catalog, role: Role, transaction: Transaction) -> Iterator[str]:
+    if catalog.internal_tables:
+        yield from large_objects.uses_of_role(catalog, transaction, role)
     for on in objects_in(catalog):
         pause_if_due()
         name = f"{KINDS[type(on)]} {on.name}"

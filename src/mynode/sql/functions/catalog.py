@@ -248,6 +248,7 @@ _DEFAULT_ACCESS: Final = {
     "d": ("CTc", "Tc"),
     "f": ("X", "X"),
     "l": ("U", "U"),
+    "L": ("rw", ""),
     "T": ("U", "U"),
     "n": ("UC", ""),
 }

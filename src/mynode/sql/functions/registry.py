@@ -57,6 +57,7 @@ from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
 from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
+from mynode.sql.functions.large_objects import LARGE_OBJECTS
 from mynode.sql.functions.late import installed, is_late, late_functions, owners
 from mynode.sql.functions.mathematics import MATHEMATICS
 from mynode.sql.functions.number_reading import NUMBER_READING
@@ -144,6 +145,7 @@ FUNCTIONS: Final = (
     *SLEEPING,
     *BACKENDS,
     *ADVISORY_LOCKS,
+    *LARGE_OBJECTS.values(),
     *JSON_VALUES,
     *JSON_READING,
     *JSON_QUERIES,

@@ -15,7 +15,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, inverted, materialized, partitions, policies, routines
+from mynode.sql.binding.late import extensions, inverted, large_objects, materialized, partitions, policies, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -84,6 +84,8 @@ class Planner:
                 return routines.plan_statement(text, self._tables, self._parameters)
             case ast.ExtensionStatement(text):
                 return extensions.plan_statement(text)
+            case ast.CommentOn(ast.Commented.LARGE_OBJECT, name, _, text):
+                return large_objects.plan_comment(name.name, text)
             case ast.PolicyStatement(text):
                 return policies.plan_statement(text)
             case ast.MaterializedStatement(text):

@@ -672,6 +672,7 @@ class Commented(Enum):
     INDEX = "INDEX"
     COLUMN = "COLUMN"
     CONSTRAINT = "CONSTRAINT"
+    LARGE_OBJECT = "LARGE"
 
 
 class CommentOn(Located):

@@ -24,7 +24,9 @@ from mynode.sql.syntax.parser.partitions import parse_attach, parse_detach
 from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines, refuse
 from mynode.sql.syntax.parser.roles import (
     ROLE_WORDS,
+    at_large_object,
     at_owner,
+    parse_alter_large_object,
     parse_alter_role,
     parse_default_privileges,
     parse_owner,
@@ -83,6 +85,8 @@ def parse_alter(
         return parse_alter_role(cursor, position)
     if cursor.symbol == "DEFAULT":
         return parse_default_privileges(cursor, position)
+    if at_large_object(cursor):
+        return parse_alter_large_object(cursor, position)
     if cursor.token.value.upper() in _OWNED:
         return _parse_alter_other(cursor, position)
     refuse(cursor, "CREATE")

@@ -7,7 +7,7 @@ from typing import Final
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_columns, parse_table
+from mynode.sql.syntax.parser.names import parse_columns, parse_large_object, parse_table
 from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutPolicies, AboutRoutines
 from mynode.sql.syntax.tokens import END, STRING
 
@@ -41,6 +41,9 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
         part = ast.Identifier(name.value, name.position)
         cursor.expect("ON")
         relation = parse_table(cursor)
+    elif kind is ast.Commented.LARGE_OBJECT:
+        cursor.expect_word("OBJECT")
+        relation = parse_large_object(cursor)
     elif kind is ast.Commented.COLUMN:
         relation, part = parse_qualified_column(cursor)
     else:

@@ -94,6 +94,12 @@ def parse_tables(cursor: Cursor) -> tuple[ast.TableName, ...]:
     return tuple(tables)
 
 
+def parse_large_object(cursor: Cursor) -> ast.TableName:
+    """The oid of a large object, as a name."""
+    token = cursor.expect(INTEGER)
+    return ast.TableName(None, token.text, token.position)
+
+
 _COLLATIONS: Final = frozenset({"C", "POSIX", "default", "ucs_basic"})
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_cascade, parse_table
+from mynode.sql.syntax.parser.names import parse_cascade, parse_large_object, parse_table
 from mynode.sql.syntax.parser.settings import parse_defaults
 from mynode.sql.syntax.tokens import END, INTEGER, STRING
 
@@ -24,7 +24,7 @@ _WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication"})
 _PLURALS: Final = {"tables": "TABLE", "sequences": "SEQUENCE", "schemas": "SCHEMA", "databases": "DATABASE"}
 _KINDS: Final = frozenset(_PLURALS.values())
 _ROUTINES: Final = ("function", "procedure", "routine")
-_OTHER_KINDS: Final = frozenset({"domain", "foreign", "language", "large", "parameter", "tablespace", "type"})
+_OTHER_KINDS: Final = frozenset({"domain", "foreign", "language", "parameter", "tablespace", "type"})
 
 
 def parse_role(cursor: Cursor) -> ast.Identifier:
@@ -220,8 +220,10 @@ def _parse_objects(cursor: Cursor) -> ast.GrantedObjects:
         cursor.expect("IN")
         cursor.expect_word("SCHEMA")
         return ast.GrantedObjects(kind, None, _parse_roles(cursor))
-    kind = "TABLE"
-    if cursor.token.value.upper() in _KINDS:
+    kind, parse_name = "TABLE", parse_table
+    if at_large_object(cursor):
+        kind, parse_name = f"{cursor.expect_word('LARGE')} {cursor.expect_word('OBJECT')}", parse_large_object
+    elif cursor.token.value.upper() in _KINDS:
         kind = cursor.advance().value.upper()
     elif cursor.token.value in _ROUTINES and cursor.following.symbol not in ("TO", "FROM", ",", "."):
         start = cursor.token.position
@@ -230,10 +232,25 @@ def _parse_objects(cursor: Cursor) -> ast.GrantedObjects:
         return ast.GrantedObjects("FUNCTION", (), routines=cursor.text_since(start))
     elif cursor.token.value in _OTHER_KINDS:
         raise cursor.unsupported(f"privileges on {cursor.token.text.upper()} are")
-    names = [parse_table(cursor)]
+    names = [parse_name(cursor)]
     while cursor.accept(","):
-        names.append(parse_table(cursor))
+        names.append(parse_name(cursor))
     return ast.GrantedObjects(kind, tuple(names))
+
+
+def at_large_object(cursor: Cursor) -> bool:
+    """Whether `LARGE OBJECT` is next."""
+    return cursor.token.value == "large" and cursor.following.value == "object"
+
+
+def parse_alter_large_object(cursor: Cursor, position: int) -> ast.ChangeOwner:
+    """`LARGE OBJECT oid OWNER TO role` after ALTER."""
+    cursor.advance()
+    cursor.advance()
+    name = parse_large_object(cursor)
+    if not at_owner(cursor):
+        raise cursor.error("OWNER TO")
+    return parse_owner(cursor, "LARGE OBJECT", name, position)
 
 
 def _parse_plural(cursor: Cursor) -> str:

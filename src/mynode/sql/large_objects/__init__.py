@@ -1,0 +1,11 @@
+"""Large objects: byte strings that are read and written in pieces. A node imports this package on first use.
+
+They are rows of three tables of the database, which are created with its first large object and which only this package
+uses (`Catalog.internal_tables`). So transactions, locks, replication and backups treat them like any other rows.
+
+    lo_get(…), lo_open(…) …      functions ─► store
+    GRANT, ALTER, COMMENT        access    ─► store
+    pg_largeobject …             catalog_tables ─► store
+
+`api` lists everything that the engine uses.
+"""

@@ -1,0 +1,130 @@
+"""Owners, privileges and comments of large objects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Set
+from dataclasses import replace
+
+from mynode.base.sql_errors import InsufficientPrivilegeError, ReadOnlyTransactionError
+from mynode.mvcc.history import HistoricView
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog
+from mynode.relation.roles import FIRST_IDENTITY, OWNERSHIP, Grant, Role, identity
+from mynode.sql import plan
+from mynode.sql.binding.privileges import current_role, is_granted, is_member
+from mynode.sql.execution.context import ExecutionContext, without_rows
+from mynode.sql.large_objects.store import LargeObject, Store, missing
+from mynode.sql.plan.result import Completion
+from mynode.values.text import parse_text
+from mynode.values.types import OID
+
+
+def transaction_of(context: ExecutionContext) -> Transaction:
+    """The transaction with the running statement's own writes: `lo_get(lo_from_bytea(…))` must find its object."""
+    return context.writer or context.transaction
+
+
+def catalog_of(context: ExecutionContext) -> Catalog:
+    """The catalog of `transaction_of`."""
+    transaction = transaction_of(context)
+    return context.load_catalog(transaction) if context.load_catalog else context.unrecorded_catalog()
+
+
+def writer_of(context: ExecutionContext, command: str) -> Transaction:
+    """Like `transaction_of`. Raises `ReadOnlyTransactionError`."""
+    transaction = transaction_of(context)
+    if not transaction.record_reads:
+        raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
+    return transaction
+
+
+def permitted(
+    context: ExecutionContext, through: Transaction, oid: int, privileges: str, *, may_pass_on: bool = False
+) -> tuple[Store, LargeObject]:
+    """An object on which the current role has these privileges, or `OWNERSHIP`.
+
+    In a query of the past, the role must also have them at present.
+    Raises `UndefinedObjectError` or `InsufficientPrivilegeError`.
+    """
+    catalog = catalog_of(context)
+    store = Store.of(catalog, through)
+    found = None if store is None else store.find(through, oid)
+    if store is None or found is None:
+        raise missing(oid)
+    if identity() is not FIRST_IDENTITY:
+        _check(catalog, found, privileges, may_pass_on=may_pass_on)
+        if isinstance(past := through.view, HistoricView) and not through.record_reads and not through.writes:
+            present = ReadView(past.version, past.tree)
+            now = store.find(Transaction(present, record_reads=False), oid) or replace(found, grants=())
+            if HistoricView not in context.kept:
+                context.kept[HistoricView] = Catalog.load(present, catalog.database)
+            _check(context.kept[HistoricView], now, privileges, may_pass_on=may_pass_on)
+    return store, found
+
+
+def _check(catalog: Catalog, on: LargeObject, privileges: str, *, may_pass_on: bool) -> None:
+    role = current_role(catalog)
+    for privilege in (privileges,) if privileges == OWNERSHIP else privileges:
+        if not is_granted(catalog, role, on.owner, on.grants, privilege, may_pass_on=may_pass_on):
+            start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
+            raise InsufficientPrivilegeError(f"{start} large object {on.oid}")
+
+
+def _named(
+    context: ExecutionContext, name: str, privileges: str, *, may_pass_on: bool = False
+) -> tuple[Store, LargeObject]:
+    oid = int(str(parse_text(name, OID)))
+    return permitted(context, context.transaction, oid, privileges, may_pass_on=may_pass_on)
+
+
+def change_grants(
+    context: ExecutionContext, name: str, privileges: str, change: Callable[[tuple[Grant, ...]], tuple[Grant, ...]]
+) -> None:
+    """GRANT or REVOKE of these privileges."""
+    store, found = _named(context, name, privileges, may_pass_on=True)
+    store.put(context.transaction, replace(found, grants=change(found.grants)))
+
+
+def change_owner(context: ExecutionContext, name: str, owner: Role) -> None:
+    """ALTER LARGE OBJECT … OWNER TO."""
+    (store, found), catalog = _named(context, name, OWNERSHIP), catalog_of(context)
+    if not is_member(catalog, current_role(catalog), owner, by_set_role=True):
+        raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
+    store.put(context.transaction, replace(found, owner=owner.id))
+
+
+def change_owned(context: ExecutionContext, roles: Set[int], new_owner: int | None) -> None:
+    """REASSIGN OWNED, or without `new_owner` DROP OWNED, which also revokes the roles' privileges."""
+    transaction = context.transaction
+    store = Store.of(catalog_of(context), transaction)
+    if store is None:
+        return
+    for found in store.objects(transaction):
+        if found.owner in roles and new_owner is None:
+            store.remove(transaction, found.oid)
+        elif found.owner in roles and new_owner is not None:
+            store.put(transaction, replace(found, owner=new_owner))
+        elif new_owner is None and (kept := tuple(g for g in found.grants if g.role not in roles)) != found.grants:
+            store.put(transaction, replace(found, grants=kept))
+
+
+def uses_of_role(catalog: Catalog, transaction: Transaction, role: Role) -> Iterator[str]:
+    """What keeps the role from being dropped, in the database of this catalog."""
+    store = Store.of(catalog, transaction)
+    for found in () if store is None else store.objects(transaction):
+        if found.owner == role.id:
+            yield f"owner of large object {found.oid}"
+        elif any(grant.role == role.id for grant in found.grants):
+            yield f"privileges for large object {found.oid}"
+
+
+def plan_comment(name: str, text: str | None) -> plan.Compiled:
+    """COMMENT ON LARGE OBJECT."""
+
+    def run(context: ExecutionContext) -> Completion:
+        store, found = _named(context, name, OWNERSHIP)
+        store.set_comment(writer_of(context, "COMMENT"), found.oid, text)
+        return Completion("COMMENT", -1)
+
+    return plan.Compiled(without_rows(run))

@@ -1,0 +1,54 @@
+"""The rows of large objects in system tables. Unlike the others, they change while the catalog does not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.sql_errors import InsufficientPrivilegeError
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
+from mynode.relation.roles import OF_LARGE_OBJECTS, Grant
+from mynode.sql.binding.privileges import current_role
+from mynode.sql.catalog.access_tables import access_texts
+from mynode.sql.catalog.objects import objects_of
+from mynode.sql.large_objects.store import Store
+from mynode.values.types import MAX_OID, Row, Value
+
+_CLASS_OID: Final = 2_613
+
+
+def system_rows(
+    name: str, catalog: Catalog, transaction: Transaction, key: tuple[int, Value] | None = None
+) -> Iterator[list[Row]]:
+    """The rows in one of `operators.OF_LARGE_OBJECTS`, in batches. `key` is an ordinal and the value there."""
+    oid = key[1] if key is not None and key[0] == 0 and isinstance(key[1], int) and 0 <= key[1] <= MAX_OID else None
+    rows = _rows(name, catalog, transaction.for_search(), oid)
+    while batch := list(islice(rows, ROWS_PER_BATCH)):
+        yield batch if key is None else [row for row in batch if row[key[0]] == key[1]]
+
+
+def _rows(name: str, catalog: Catalog, search: Transaction, oid: int | None) -> Iterator[Row]:
+    has_data = name == "pg_catalog.pg_largeobject"
+    if has_data and not current_role(catalog).is_superuser:
+        raise InsufficientPrivilegeError("permission denied for table pg_largeobject", hint="Use lo_get.")
+    store = Store.of(catalog, search)
+    if store is None:
+        return
+    if has_data:
+        yield from store.pages(search, oid)
+    elif name == "pg_catalog.pg_description":
+        yield from ((number, _CLASS_OID, 0, text) for number, text in store.comments(search, oid))
+    else:
+        for each in store.objects(search, oid):
+            grants = (Grant(each.owner, OF_LARGE_OBJECTS), *each.grants)
+            yield each.oid, each.owner, access_texts(grants, each.owner, objects_of(catalog)) if each.grants else None
+
+
+def comment_on(oid: int, catalog: Catalog, transaction: Transaction) -> str | None:
+    """The comment on a large object."""
+    return next(
+        (str(row[-1]) for row in _rows("pg_catalog.pg_description", catalog, transaction.for_search(), oid)), None
+    )
