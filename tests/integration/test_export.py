@@ -224,7 +224,9 @@ TABLE other;
 async def test_routines_are_created_in_order_and_triggers_after_the_rows(tmp_path):
     script, exported = tmp_path / "script.sql", tmp_path / "exported.sql"
     script.write_text(
-        """CREATE TYPE pair AS (a integer, b text);
+        """CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+CREATE TYPE pair AS (a integer, b text COLLATE nocase);
+SELECT lo_from_bytea(7, repeat('z', 9000)::bytea);
 CREATE TABLE t (n integer, p pair);
 CREATE FUNCTION one() RETURNS integer LANGUAGE sql AS 'SELECT count(*) * 0 + 1 FROM t';
 ALTER TABLE t ALTER n SET DEFAULT one();
@@ -241,6 +243,7 @@ INSERT INTO t (p) VALUES ('(1,"x y")');
     )
     await succeed("sql", "--embedded", str(tmp_path / "one"), "-f", str(script))
     await succeed("export", "--embedded", str(tmp_path / "one"), "-o", str(exported))
-    check = "INSERT INTO t DEFAULT VALUES; SELECT 'found ' || sum(n_of(t)) || max((p).b) AS r FROM t;"
+    check = "INSERT INTO t DEFAULT VALUES; SELECT 'found ' || sum(n_of(t)) || max((p).b) || length(lo_get(7)) AS r"
+    check += " FROM t WHERE p IS NULL OR (p).b = 'X Y';"
     script.write_text(exported.read_text("utf-8") + check, "utf-8")
-    assert "found 22x y" in await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))
+    assert "found 22x y9000" in await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))

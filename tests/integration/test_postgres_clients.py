@@ -503,7 +503,10 @@ async def test_a_dump_of_a_restored_dump_is_the_same(url: str) -> None:
     schema = (Path(__file__).parents[1] / "scripts" / "psql" / "schema.sql").read_text()
     more = """CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE DOMAIN fine AS mood CHECK (VALUE <> 'sad'::mood);
         CREATE TABLE person (id SERIAL PRIMARY KEY, mood mood, usually fine DEFAULT 'ok'::mood);
-        INSERT INTO person (mood) VALUES ('ok'), (NULL); CREATE TEMP TABLE hidden (a INTEGER);"""
+        INSERT INTO person (mood) VALUES ('ok'), (NULL); CREATE TEMP TABLE hidden (a INTEGER);
+        CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+        CREATE TABLE login (name VARCHAR(9) COLLATE nocase UNIQUE); INSERT INTO login VALUES ('Ada');
+        CREATE FUNCTION fill() RETURNS oid RETURN lo_from_bytea(7, 'abc'); SELECT fill();"""
 
     def run(*command: str, text: str = "") -> str:
         done = subprocess.run(command, input=text, capture_output=True, text=True, check=False, timeout=30)
@@ -519,6 +522,8 @@ async def test_a_dump_of_a_restored_dump_is_the_same(url: str) -> None:
         assert "usually public.fine DEFAULT 'ok'::public.mood" in dump
         assert "CONSTRAINT fine_check CHECK" in dump
         assert "hidden" not in dump
+        assert "name character varying(9) COLLATE public.nocase" in dump
+        assert "lowrite(0, '\\x616263')" in dump  # pg_dump has read this through FunctionCall.
         run("psql", copy, "-X", "-q", text=dump)
         assert run("pg_dump", copy) == dump
 

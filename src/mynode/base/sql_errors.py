@@ -45,6 +45,14 @@ class UndefinedObjectError(SqlError):
     sqlstate = "42704"
 
 
+class CollationMismatchError(SqlError):
+    sqlstate = "42P21"
+
+
+class IndeterminateCollationError(SqlError):
+    sqlstate = "42P22"
+
+
 class UndefinedTypeError(UndefinedObjectError):
     """No type has this name."""
 

@@ -93,12 +93,15 @@ from mynode.values.types import (
     VARBIT,
     VARCHAR,
     Category,
+    Collating,
     SqlType,
     array_of,
+    collated,
     composite_type,
     enum_type,
     is_composite,
     type_from_text,
+    uncollated,
 )
 
 _USUAL_BYTES: Final = 4_096
@@ -443,6 +446,8 @@ _TYPES: Final = {"INTEGER": BIGINT, "FLOAT": FLOAT, "BPCHAR": BPCHAR}
 
 def _encode_type(type_: SqlType) -> str | _Fields:
     single = type_.element or type_
+    if type_.collation is not None:
+        return {"collation": tuple(type_.collation), "of": _encode_type(uncollated(type_))}
     if single.category is Category.ENUM:
         fields = {field: getattr(single, field) for field in ("name", "oid", "array_oid", "labels")}
         return {"enum": fields, "array": type_.element is not None}
@@ -462,6 +467,8 @@ def _encode_type(type_: SqlType) -> str | _Fields:
 
 def _decode_type(text: str | _Fields) -> SqlType:
     if not isinstance(text, str):
+        if "collation" in text:
+            return collated(_decode_type(text["of"]), Collating(*text["collation"]))
         if "composite" in text:
             name, oid, array_oid, entries = text["composite"]
             own = composite_type(name, oid, array_oid, tuple((field, _decode_type(each)) for field, each in entries))

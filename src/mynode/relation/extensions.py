@@ -1,5 +1,5 @@
-"""Extensions and text search objects as the catalog stores them. `mynode.sql.extensions` and `mynode.sql.text_search`
-give them their meaning.
+"""Extensions, text search objects and collations as the catalog stores them. `mynode.sql.extensions`,
+`mynode.sql.text_search` and `mynode.sql.collations` give them their meaning.
 
 A database has few of them and changes them rarely, so they share one record: a msgpack array of the fields of
 `Additions`. Add new fields at the end, with defaults.
@@ -64,7 +64,26 @@ class Configuration(Frozen):
         return self.id
 
 
-Added: TypeAlias = Extension | Dictionary | Configuration
+class Collation(Frozen):
+    """A collation.
+
+    Attributes:
+        id: its oid.
+        provider, locale: `c` for libc or `i` for ICU, and the locale as it was written. They are kept for dumps.
+        rules: how texts are compared; see `values.late.collations`.
+    """
+
+    id: int
+    schema: str
+    name: str
+    provider: str = "c"
+    locale: str = "C"
+    rules: str = "d"
+    owner: int = SUPERUSER_ID
+    comment: str | None = None
+
+
+Added: TypeAlias = Extension | Dictionary | Configuration | Collation
 
 
 class Additions(Frozen):
@@ -73,17 +92,18 @@ class Additions(Frozen):
     extensions: tuple[Extension, ...] = ()
     dictionaries: tuple[Dictionary, ...] = ()
     configurations: tuple[Configuration, ...] = ()
+    collations: tuple[Collation, ...] = ()
 
     def __bool__(self) -> bool:
-        return bool(self.extensions or self.dictionaries or self.configurations)
+        return bool(self.extensions or self.dictionaries or self.configurations or self.collations)
 
     def all(self) -> tuple[Added, ...]:
-        """The objects of all three kinds."""
-        return (*self.extensions, *self.dictionaries, *self.configurations)
+        """The objects of all kinds."""
+        return (*self.extensions, *self.dictionaries, *self.configurations, *self.collations)
 
     def changed(self, change: Callable[[Any], Any]) -> Additions:
         """With `change` applied to each object, which returns the new one, or None to drop it."""
-        kinds = self.extensions, self.dictionaries, self.configurations
+        kinds = self.extensions, self.dictionaries, self.configurations, self.collations
         return Additions(*(tuple(filter(None, map(change, objects))) for objects in kinds))
 
     def extension(self, name: str) -> Extension | None:

@@ -110,7 +110,7 @@ class Column(Frozen):
         identity: set if the column takes a number from `sequence` where no value is given.
         missing: the column's value in rows that were written before the column was added.
         comment: set by COMMENT ON.
-        collation: the name after COLLATE, for programs that read the schema. All collations sort by code points.
+        collation: "C" or an alias of it, for programs that read the schema. Other collations are a part of `type`.
     """
 
     name: str

@@ -57,7 +57,12 @@ _RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM p
     JOIN pg_namespace AS n ON n.oid = relnamespace
     WHERE relkind IN ('r', 'p', 'v', 'm', 'S') AND relpersistence <> 't'
         AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY c.oid"""
-_COLUMNS: Final = """SELECT attrelid::text, quote_ident(attname), format_type(atttypid, atttypmod),
+_COLLATE: Final = """(SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
+    FROM pg_collation AS own JOIN pg_type AS plain ON own.oid <> plain.typcollation
+    WHERE own.oid = {} AND plain.oid = {})"""
+"""The clause for a collation and a type, or NULL if the type has this collation anyway."""
+_COLUMN_TYPE: Final = f"concat(format_type(atttypid, atttypmod), {_COLLATE.format('attcollation', 'atttypid')})"
+_COLUMNS: Final = f"""SELECT attrelid::text, quote_ident(attname), {_COLUMN_TYPE},
     CASE WHEN attnotnull THEN ' NOT NULL' ELSE '' END, attidentity, attgenerated,
     coalesce(pg_get_expr(adbin, adrelid), '')
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
@@ -94,16 +99,21 @@ _ADDITIONS: Final = (
 )
 """Extensions and text search objects. An older node, which has neither, cannot run the last three."""
 _SEARCH_OBJECTS: Final = "SELECT oid::text FROM pg_ts_dict LIMIT 1"
+_COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, LOCALE = %L, DETERMINISTIC = %s)',
+        collnamespace::regnamespace, collname, CASE collprovider WHEN 'i' THEN 'icu' ELSE 'libc' END,
+        coalesce(colliculocale, collcollate), collisdeterministic::text)
+    FROM pg_collation WHERE collnamespace <> 'pg_catalog'::regnamespace ORDER BY oid"""
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
         (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'e' ORDER BY 1"""
-_DOMAINS: Final = """SELECT t.oid::text, concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
-        format_type(typbasetype, typtypmod), ' DEFAULT ' || typdefault, CASE WHEN typnotnull THEN ' NOT NULL' END,
+_DOMAINS: Final = f"""SELECT t.oid::text, concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
+        format_type(typbasetype, typtypmod), {_COLLATE.format("t.typcollation", "t.typbasetype")},
+        ' DEFAULT ' || typdefault, CASE WHEN typnotnull THEN ' NOT NULL' END,
         (SELECT string_agg(format(' CONSTRAINT %I %s', conname, pg_get_constraintdef(c.oid)), '' ORDER BY conname)
             FROM pg_constraint AS c WHERE contypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'd' ORDER BY t.oid"""
-_COMPOSITES: Final = """SELECT t.oid::text, format('CREATE TYPE %s AS (%s)', t.oid::regtype,
-        (SELECT string_agg(format('%I %s', attname, format_type(atttypid, atttypmod)), ', ' ORDER BY attnum)
+_COMPOSITES: Final = f"""SELECT t.oid::text, format('CREATE TYPE %s AS (%s)', t.oid::regtype,
+        (SELECT string_agg(format('%I %s', attname, {_COLUMN_TYPE}), ', ' ORDER BY attnum)
             FROM pg_attribute WHERE attrelid = typrelid))
     FROM pg_type AS t JOIN pg_class AS c ON c.oid = typrelid
     WHERE relkind = 'c' AND relpersistence <> 't' ORDER BY t.oid"""
@@ -311,7 +321,7 @@ async def _read_schema(session: Session) -> _Schema:
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
         additions = _ADDITIONS if await texts(_SEARCH_OBJECTS) else _ADDITIONS[:1]
-        before = [row[0] for query in (_SCHEMAS, *additions, _ENUMS) for row in await texts(query)]
+        before = [row[0] for query in (_SCHEMAS, *additions, _COLLATIONS, _ENUMS) for row in await texts(query)]
         defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}
         materialized = {oid for oid, _, kind in relations if kind == "m"}

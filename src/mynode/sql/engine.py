@@ -27,7 +27,7 @@ This file has the same order: first the engine that drives the steps, then each 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
@@ -54,7 +54,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import View
 from mynode.sql import plan
-from mynode.sql.binding.late import CALLED, extensions, held_queries, partitions, routines
+from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.parameters import (
     Convert,
@@ -84,14 +84,14 @@ from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge, ValueTest
-from mynode.sql.plan.result import ColumnInfo, Notice
+from mynode.sql.plan.result import ColumnInfo, Completion, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse, parse_stored_query
 from mynode.sql.syntax.similar import General, Opening, Shape, general_of, opening_of, shape_of
-from mynode.values.types import JSON, TEXT, Row, SqlType, python_types
+from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollated
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
@@ -516,6 +516,8 @@ def _plan(
             execute = routines.with_dependents(execute, node, parsed.ast)
         if catalog.additions and isinstance(node, plan.SchemaPlan):
             execute = extensions.with_dependents(execute, node, parsed.ast)
+        if any(column.type.collation for column in _plan_columns(node)):
+            execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
@@ -552,7 +554,7 @@ def _plan(
         insert_all=cache(partial(builder.insert_all, node)),
         uses_routines=builder.uses_routines,
         writes=writes and not (isinstance(node, plan.Explain) and not node.options.analyze),
-        column_types=tuple(column.type for column in _plan_columns(node)) if parameters.variables else (),
+        column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
     )
 
 
@@ -604,6 +606,20 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
             read_catalog(context.transaction)
         completion = yield from execute(context)
         return replace(completion, notices=notices + completion.notices)
+
+    return run
+
+
+def _converted(execute: Execute, convert: Callable[[Row], Row]) -> Execute:
+    def run(context: ExecutionContext) -> Execution:
+        with closing(execute(context)) as execution:
+            while True:
+                try:
+                    batch = next(execution)
+                except StopIteration as ended:
+                    completion: Completion = ended.value
+                    return completion
+                yield list(map(convert, batch))
 
     return run
 

@@ -224,6 +224,7 @@ class _Reader:
         self._texts(each.text for each in definitions(Catalog(0, {table.key: table})))
 
     def additions(self, additions: Additions) -> None:
+        self.provides.update({_object("type", each.id): set() for each in additions.collations})
         for each in additions.all():
             self._role(each.owner)
             if each.schema != "pg_catalog":
@@ -267,7 +268,7 @@ class _Reader:
 
     def _type(self, type_: SqlType) -> None:
         for each in _parts(type_):
-            self._oid(each.oid)
+            self._oid(each.oid if each.collation is None else each.collation.oid)
 
     def _oid(self, oid: int) -> None:
         if oid >= FIRST_OID:

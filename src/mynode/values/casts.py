@@ -111,11 +111,13 @@ from mynode.values.types import (
     VECTORS,
     VOID,
     Category,
+    Collating,
     SqlType,
     Value,
     has_rows,
     is_late_type,
     range_within,
+    uncollated,
 )
 
 Converter: TypeAlias = Callable[..., Value]
@@ -381,6 +383,8 @@ def _of_ranges(source: SqlType, target: SqlType) -> Cast | None:
 @lru_cache(_KEPT_CASTS)
 def _of_late_type(source: SqlType, target: SqlType) -> Cast | None:
     """Like the text types, CITEXT can be cast to and from every type by its text form."""
+    if source.collation or target.collation:
+        return _with_collations(source, target)
     if (convert := late_types.CONVERTERS.get((source, target))) is not None:
         return Cast(source, target, CastLevel.EXPLICIT, convert)
     if (source in SEARCH_NAMES and target in _OIDS) or (source in _OIDS and target in SEARCH_NAMES):
@@ -395,6 +399,24 @@ def _of_late_type(source: SqlType, target: SqlType) -> Cast | None:
         level = CastLevel.IMPLICIT if target in (TEXT, VARCHAR) else CastLevel.ASSIGNMENT
         return Cast(source, target, level, _TO_TEXTS.get(target, str))
     return Cast(source, target, CastLevel.EXPLICIT, lambda value: parse_text(value.text, target))
+
+
+def _with_collations(source: SqlType, target: SqlType) -> Cast | None:
+    """A text with a collation has the casts of the plain text."""
+    old, new = uncollated(source), uncollated(target)
+    cast = Cast(old, new, CastLevel.IMPLICIT, _same) if old is new else find_cast(old, new, CastLevel.EXPLICIT)
+    if cast is None or cast.convert is _needs_catalog:
+        return None
+    before, convert, after = _recollator(source, None), cast.convert, _recollator(target, target.collation)
+    return Cast(source, target, cast.level, lambda value: after(convert(before(value))))
+
+
+def _recollator(type_: SqlType, collation: Collating | None) -> Converter:
+    """What gives the texts in a value of this type a collation, or takes it off."""
+    if type_.collation is None:
+        return _same
+    change = str if collation is None else late_types.collator(collation.rules)
+    return change if type_.element is None else partial(change_elements, change=change)
 
 
 @lru_cache(1_024)

@@ -1,4 +1,4 @@
-"""Values of CITEXT: texts that are compared, sorted and indexed by their lower case."""
+"""Texts that are compared, sorted and indexed by a key: by their lower case (CITEXT), or by a collation."""
 
 from __future__ import annotations
 
@@ -24,3 +24,10 @@ class Citext:
 
     def __sizeof__(self) -> int:
         return 2 * self.text.__sizeof__()
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Collated(Citext):
+    """A text with a collation. `folded` is its sort key under these `rules` (`late.collations`)."""
+
+    rules: str = field(compare=False)

@@ -177,7 +177,7 @@ def has_equal_forms(type_: SqlType) -> bool:
     single = (type_.element or type_).base
     if single.subtype is not None:
         return has_equal_forms(single.subtype)
-    return single in _HAS_EQUAL_FORMS or single.oid == RECORD.oid
+    return single in _HAS_EQUAL_FORMS or single.oid == RECORD.oid or single.collation is not None
 
 
 def exact(value: object) -> Hashable:

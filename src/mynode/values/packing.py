@@ -18,6 +18,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 30   | range       | a msgpack array: both bounds and its brackets; empty for the empty range    |
 | 31   | multirange  | a msgpack array with such an array for each range                           |
 | 20   | CITEXT      | its text in UTF-8                                                           |
+| 21   | collated    | the rules of its collation, a NUL, and its text in UTF-8                    |
 
 An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
 stored on disk.
@@ -45,7 +46,7 @@ import msgpack
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import DatetimeOverflowError
-from mynode.values.citext import Citext
+from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import (
     MICROSECOND,
     SECOND,
@@ -72,7 +73,7 @@ from mynode.values.numeric import INFINITY, MAX_SCALE, MAX_WHOLE_DIGITS, NAN, NE
 from mynode.values.range_forms import between, brackets_of
 from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
-from mynode.values.text import format_text
+from mynode.values.text import format_text, late_types
 from mynode.values.types import ObjectId, Value
 
 NUMERIC_CODE: Final = 1
@@ -89,6 +90,7 @@ INET_CODE: Final = 11
 RANGE_CODE: Final = 30
 MULTIRANGE_CODE: Final = 31
 CITEXT_CODE: Final = 20
+COLLATED_CODE: Final = 21
 
 EXTENSION_TYPES: Final = frozenset(
     (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, InfiniteDate, InfiniteTimestamp)
@@ -153,6 +155,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(RANGE_CODE, pack(_range_fields(value) if value.low else ()))
         case Multirange():
             return msgpack.ExtType(MULTIRANGE_CODE, pack(list(map(_range_fields, value.parts))))
+        case Collated():
+            return msgpack.ExtType(COLLATED_CODE, f"{value.rules}\0{value.text}".encode())
         case Citext():
             return msgpack.ExtType(CITEXT_CODE, value.text.encode())
         case ObjectId():
@@ -209,6 +213,9 @@ def unpack_value(code: int, data: bytes) -> Value:
         return _unpack_ranges(code, data)
     if code == CITEXT_CODE and b"\0" not in data:
         return Citext.of(data.decode())
+    if code == COLLATED_CODE:
+        rules, text = data.decode().split("\0")
+        return late_types.collator(rules)(text)
     if code == INET_CODE and data:
         return Inet.of(data[1:], data[0])
     try:

@@ -26,7 +26,20 @@ from mynode.values.datetimes import rounded_time, rounded_to
 from mynode.values.intervals import restricted_interval
 from mynode.values.numeric import with_scale
 from mynode.values.portions import strip
-from mynode.values.types import BPCHAR, INTERVAL, NUMERIC, TEXTS, TIME, TIMETZ, VARBIT, Category, SqlType, Value
+from mynode.values.text import text_parser
+from mynode.values.types import (
+    BPCHAR,
+    INTERVAL,
+    NUMERIC,
+    TEXTS,
+    TIME,
+    TIMETZ,
+    VARBIT,
+    Category,
+    SqlType,
+    Value,
+    uncollated,
+)
 
 Restrict: TypeAlias = Callable[..., Value]
 """Takes one value of the base type that is not NULL."""
@@ -43,6 +56,11 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
     if target.element is not None:
         change = restriction(target.element, explicit=explicit)
         return change and partial(change_elements, change=change)
+    if target.collation is not None:
+        restrict, collate = restriction(uncollated(target), explicit=explicit), text_parser(target.base)
+        return restrict and (
+            lambda value: value if restrict(value.text) is value.text else collate(restrict(value.text))
+        )
     if target.base is NUMERIC:
         return _numeric_restriction(*target.modifiers)
     if target.base in TEXTS:

@@ -58,7 +58,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
 from functools import cache, lru_cache
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
 
 from mynode.base.invariant import unreachable
@@ -157,6 +157,13 @@ class Category(Enum):
     UNKNOWN = "X"
 
 
+class Collating(NamedTuple):
+    """What a type knows of its collation. `late.collations` explains the rules."""
+
+    oid: int
+    rules: str
+
+
 @dataclass(frozen=True, slots=True, weakref_slot=True)
 class SqlType:
     """A type of columns and expressions.
@@ -173,6 +180,7 @@ class SqlType:
         fields: the names and types of the entries, if this is a row type.
         subtype: the type of the bounds of a range type, or of the ranges of a multirange type.
         multirange: for a range type, the name and both oids of its multirange type.
+        collation: for texts and arrays of them that are not in the order of code points; see `collated`.
     """
 
     name: str
@@ -188,6 +196,7 @@ class SqlType:
     fields: tuple[tuple[str, SqlType], ...] = ()
     subtype: SqlType | None = None
     multirange: tuple[str, int, int] | None = None
+    collation: Collating | None = None
 
     def __str__(self) -> str:
         """The name in messages. A CHAR of any length is a `character`."""
@@ -212,7 +221,7 @@ class SqlType:
             return (self.modifiers[0] << 16 | self.modifiers[1] & 0x7FF) + _HEADER_BYTES
         if self.base is INTERVAL:
             return self.modifiers[0] << 16 | self.modifiers[1]
-        return self.modifiers[0] + (_HEADER_BYTES if self.base in TEXTS else 0)
+        return self.modifiers[0] + (_HEADER_BYTES if self.base in TEXTS or self.collation else 0)
 
 
 _HEADER_BYTES: Final = 4
@@ -333,8 +342,8 @@ def has_rows(type_: SqlType) -> bool:
 
 
 def is_late_type(type_: SqlType) -> bool:
-    """Whether this is one of `LATE_TYPES`, or an array of one."""
-    return type_.oid in _LATE_OIDS
+    """Whether this is one of `LATE_TYPES` or has a collation, or is an array of such a type."""
+    return type_.oid in _LATE_OIDS or type_.collation is not None
 
 
 def extension_of(type_: SqlType) -> str | None:
@@ -555,6 +564,8 @@ def array_of(element: SqlType) -> SqlType | None:
     """The array type for this element type, if there is one. The number of dimensions is not part of the type."""
     if element.element is not None:
         return element
+    if element.collation is not None:
+        return collated(TEXT_ARRAY, element.collation)
     if element.category in (Category.ENUM, Category.RANGE) or is_composite(element):
         return _only_one(_array_of(element))
     if element.fields:
@@ -568,6 +579,23 @@ def array_of(element: SqlType) -> SqlType | None:
 @lru_cache(_KEPT_RECORDS)
 def _array_of_rows(element: SqlType) -> SqlType:
     return SqlType("record[]", RECORD.array_oid, category=Category.ARRAY, element=element)
+
+
+# --- collations ------------------------------------------------------------------------------------------------------
+
+
+@cache
+def collated(plain: SqlType, collation: Collating) -> SqlType:
+    """TEXT, a VARCHAR or TEXT[] with a collation. Clients see the plain type; the base of a VARCHAR is TEXT."""
+    text = None if plain is TEXT else collated(TEXT, collation)
+    if plain.element is not None:
+        return replace(plain, element=text, collation=collation)
+    return replace(plain, category=Category.OTHER, preferred=False, unmodified=text, collation=collation)
+
+
+def uncollated(type_: SqlType) -> SqlType:
+    """The inverse of `collated`. Other types stay as they are."""
+    return type_ if type_.collation is None else type_from_text(type_.name) or unreachable(f"{type_} is a text type")
 
 
 # --- ranges ----------------------------------------------------------------------------------------------------------

@@ -33,7 +33,7 @@ from mynode.sql.binding.aggregate_calls import (
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 from mynode.sql.binding.coercion import as_bits, assignment_mismatch, coerce
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
@@ -93,7 +93,19 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import BOOLEAN, OID, RECORD, REGTYPE, TEXT, UNKNOWN, Category, ObjectId, SqlType
+from mynode.values.types import (
+    BOOLEAN,
+    OID,
+    RECORD,
+    REGTYPE,
+    TEXT,
+    TEXTS,
+    UNKNOWN,
+    VARCHAR,
+    Category,
+    ObjectId,
+    SqlType,
+)
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
@@ -207,6 +219,8 @@ class Binder:
                 return self._case(node)
             case ast.Cast():
                 return self._cast(node)
+            case ast.Collate():
+                return self.collated(self.bind(node.operand), node.collation)
             case ast.FunctionCall():
                 return self._call(node)
             case ast.RowValue():
@@ -479,7 +493,19 @@ class Binder:
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
+        if operand.type.collation and target.base in (TEXT, VARCHAR):
+            coerced = collations.with_collation(self._calls, coerced, operand.type.collation)
         return in_domain(with_attribute_rules(coerced), domain_named(node.type), self._ids, check_condition)
+
+    def collated(self, bound: Expression, name: ast.CollationName) -> Expression:
+        """`bound COLLATE name`."""
+        if not name.is_of_code_points:
+            wanted = collations.collated_as(TEXT if bound.type in (UNKNOWN, *TEXTS) else bound.type, name)
+            bound = collations.with_collation(self._calls, bound, wanted.collation)
+        elif bound.type.collation:
+            bound = collations.with_collation(self._calls, bound, None)
+        self._calls.collated.append(bound)
+        return bound
 
     def _array(self, node: ast.ArrayValue, wanted: SqlType | None) -> Expression:
         parts = [

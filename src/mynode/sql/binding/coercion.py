@@ -28,10 +28,12 @@ from mynode.values.types import (
     REGISTERED,
     SEARCH_NAMES,
     TEXT,
+    TEXT_ARRAY,
     TEXTS,
     UNKNOWN,
     Category,
     SqlType,
+    uncollated,
 )
 
 
@@ -83,8 +85,11 @@ def _converted(
         # A name in the catalog is looked up when the statement runs.
         source = _converted(expression, TEXT, level, parameters)
         return source and _converted(source, target, CastLevel.EXPLICIT, parameters)
+    if expression.type.collation and not target.collation and target not in (TEXT, TEXT_ARRAY):
+        source = _converted(expression, uncollated(expression.type), level, parameters)
+        return source and _converted(source, target, level, parameters)
     if expression.type is UNKNOWN and isinstance(expression, ParameterValue):
-        expression = ParameterValue(expression.number, parameters.infer(expression.number, target))
+        expression = ParameterValue(expression.number, parameters.infer(expression.number, uncollated(target)))
     if expression.type is target:
         return expression
     if isinstance(expression, Constant) and expression.type is UNKNOWN and expression.value is not None:
@@ -157,11 +162,14 @@ def common_type(types: Sequence[SqlType], construct: str, position: int) -> SqlT
 def matching_type(types: Iterable[SqlType]) -> SqlType | None:
     """Like `common_type`, but returns UNKNOWN if all types are UNKNOWN, and None if there is no common type.
 
-    If two types can be cast to each other, such as TEXT and VARCHAR, the first one is chosen.
+    If two types can be cast to each other, such as TEXT and VARCHAR, the first one is chosen. A collation is
+    kept.
     """
     common = UNKNOWN
     for type_ in with_pauses(types):
-        if common is UNKNOWN or (not common.preferred and _is_wider(type_, common) and not _is_wider(common, type_)):
+        if type_.collation and not common.collation and _is_wider(type_, common):
+            common = type_
+        elif common is UNKNOWN or (not common.preferred and _is_wider(type_, common) and not _is_wider(common, type_)):
             common = type_ if type_ is not UNKNOWN else common
         elif type_ not in (common, UNKNOWN) and not _is_wider(common, type_):
             return None

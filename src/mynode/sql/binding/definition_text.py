@@ -20,6 +20,7 @@ from typing import Final, NamedTuple
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.relation.names import RelationKey, name_of, relation_key, search_path
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import (
     current_catalog,
     domain_named,
@@ -244,6 +245,13 @@ class ExpressionPrinter:
                 return Piece(self._case(node))
             case ast.Cast():
                 return self._cast(node)
+            case ast.Collate(operand, name):
+                shown = (
+                    quote_identifier(name.name)
+                    if name.is_of_code_points
+                    else collations.shown_name(collations.find_collation(name))
+                )
+                return self._enclosed(f"{self._inner(self.piece(operand))} COLLATE {shown}", Shape.OPERATOR)
             case ast.FunctionCall():
                 return Piece(self.call(node))
             case ast.RowValue(entries):

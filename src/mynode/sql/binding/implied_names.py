@@ -39,6 +39,8 @@ _SHORT_NAMES: Final = {
 def implied_name(expression: ast.Expression) -> str:
     """The name of a column without an alias, as in PostgreSQL."""
     match expression:
+        case ast.Collate(operand):
+            return implied_name(operand)
         case ast.Cast():
             return _own_name(expression) or _name_of_type(expression.type.name)
         case ast.Case():
@@ -55,7 +57,7 @@ def _own_name(expression: ast.Expression | None) -> str | None:
             return expression.column
         case ast.FunctionCall():
             return expression.name
-        case ast.Cast():
+        case ast.Cast() | ast.Collate():
             return _own_name(expression.operand)
         case ast.Case():
             return _own_name(expression.otherwise)

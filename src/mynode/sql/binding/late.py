@@ -15,6 +15,7 @@ from mynode.sql.syntax import ast
 
 __all__ = [
     "CALLED",
+    "collations",
     "extensions",
     "held_queries",
     "inverted",
@@ -29,6 +30,7 @@ __all__ = [
 ]
 
 if TYPE_CHECKING:
+    from mynode.sql.collations import api as collations
     from mynode.sql.extensions import api as extensions
     from mynode.sql.held_queries import api as held_queries
     from mynode.sql.inverted import api as inverted
@@ -43,6 +45,7 @@ if TYPE_CHECKING:
 else:
     policies = LateModule("mynode.sql.policies.api", "row-level security")
     writable_views = LateModule("mynode.sql.writable_views.api", "changes through views")
+    collations = LateModule("mynode.sql.collations.api", "collations")
     extensions = LateModule("mynode.sql.extensions.api", "extensions")
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")

@@ -36,6 +36,7 @@ from mynode.relation.names import (
 from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, TEMPORARY, USAGE
 from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, View, ViewUse
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import current_additions, use_additions
@@ -480,4 +481,4 @@ def resolve_type(name: ast.TypeName) -> SqlType:
         raise
     if found is None:
         raise undefined_type(name.name, name.position)
-    return found
+    return found if name.collation is None else collations.collated_as(found, name.collation)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.typed_calls import TypedCalls, has_collations
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.registry import resolve_function
 from mynode.sql.plan.expressions import And, Call, Constant, Expression, InList, IsDistinct, Not, Or, is_fixed
@@ -43,6 +43,7 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
     An operand that needs different casts for different items has several lists: for an INTEGER column `a`,
     `a IN (b, c)` with an INTEGER `b` and a NUMERIC `c` becomes `a IN (b) OR a::numeric IN (c)`.
     """
+    operand, *items = calls.agreed((operand, *items))
     fixed = [item for item in with_pauses(items) if is_fixed(item)]
     common = matching_type([operand.type, *(item.type for item in fixed)]) if len(fixed) > 1 else None
     lists: dict[Expression, list[Expression]] = {}
@@ -60,6 +61,8 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
     """LIKE or ILIKE. `parts` are the operand, the pattern and, if given, the escape character."""
     escape = [Constant("\\", TEXT)] if node.escape is None else []
     name, symbol = ("ilike", "~~*") if node.case_insensitive else ("like", "~~")
+    if has_collations(parts):
+        return negated(calls.function(name, [*parts, *escape], positions, node.position), node.negated)
     if parts[0].type is CITEXT and node.escape is None:
         return negated(calls.operator(symbol, parts, positions, node.position), node.negated)
     if any(part.type not in (*TEXTS, CITEXT, UNKNOWN) for part in parts):

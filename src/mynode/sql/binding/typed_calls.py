@@ -5,7 +5,7 @@ For example, `a + 1.5` with an INTEGER column `a` becomes `a::numeric + 1.5`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from mynode.base.sql_errors import DatatypeMismatchError, SqlSyntaxError
@@ -13,7 +13,7 @@ from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import coerce, common_type
-from mynode.sql.binding.late import CALLED, text_search
+from mynode.sql.binding.late import CALLED, collations, text_search
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
@@ -40,6 +40,7 @@ from mynode.values.types import (
     SqlType,
 )
 
+_COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
 _CONCATENATED: Final = frozenset((JSONB, HSTORE, TSVECTOR, TSQUERY))
 _AS_ROUTINE: Final = (
     Routine(id=NO_ID, schema=INTERNAL, name="", kind="function", parameters=(), result=VOID.oid),
@@ -53,15 +54,31 @@ class TypedCalls:
 
     `positions` gives each operand's position in the text, for errors; 0 means unknown. All methods raise
     `UndefinedFunctionError`, `AmbiguousFunctionError` or `DatatypeMismatchError`.
+
+    Attributes:
+        collated: the results of COLLATE. Their collations override those of other operands.
     """
 
-    __slots__ = ("_parameters",)
+    __slots__ = ("_parameters", "collated")
 
     def __init__(self, parameters: ParameterTypes) -> None:
         self._parameters = parameters
+        self.collated: list[Expression] = []
+
+    def agreed(self, operands: Sequence[Expression]) -> Sequence[Expression]:
+        """The operands of one operation, with the collation that COLLATE has given to any of them."""
+        return collations.agreed(self, operands) if self.collated and has_collations(operands) else operands
 
     def operator(self, symbol: str, operands: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
         """An operator with one or two operands. If one operand of `||` is text, the other one can have any type."""
+        if (
+            has_collations(operands)
+            and has_collations(operands := self.agreed(operands))
+            and symbol not in _COMPARISONS
+        ):
+            return collations.on_plain_texts(
+                self, symbol, operands, lambda plain: self.operator(symbol, plain, positions, position)
+            )
         types = [operand.type for operand in operands]
         if symbol == "||" and not _has_own_concatenation(types) and any(type_ in (*TEXTS, UNKNOWN) for type_ in types):
             operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
@@ -71,6 +88,10 @@ class TypedCalls:
 
     def function(self, name: str, arguments: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
         """A call of a function by its name."""
+        if has_collations(arguments) and has_collations(arguments := self.agreed(arguments)):
+            return collations.on_plain_texts(
+                self, name, arguments, lambda plain: self.function(name, plain, positions, position)
+            )
         types = [argument.type for argument in arguments]
         function = resolve_function(name, types, position, untyped_parameter=_has_untyped_parameter(arguments))
         call = self.call_of(function, arguments, positions)
@@ -94,6 +115,7 @@ class TypedCalls:
         self, symbol: str, left: Expression, right: Expression, position: int
     ) -> tuple[Expression, Expression, Function]:
         """Both operands of a comparison, cast to its types, and the function of the comparison."""
+        left, right = self.agreed((left, right))
         function = resolve_operator(symbol, [left.type, right.type], position)
         sides = [
             self.coerced(side, wanted, CastLevel.IMPLICIT, position)
@@ -112,6 +134,7 @@ class TypedCalls:
         """The operands, cast to their common type, and this type. Errors name the `construct`, such as "CASE"."""
         if not operands:
             raise SqlSyntaxError(f"{construct} takes at least one argument", position=position)
+        operands = self.agreed(operands)
         common = common_type([operand.type for operand in operands], construct, position)
         return tuple(
             self.coerced(operand, common, CastLevel.IMPLICIT, operand_position)
@@ -132,6 +155,11 @@ class TypedCalls:
                 f"inconsistent types deduced for parameter ${number}", position=position or None
             )
         return coerced
+
+
+def has_collations(operands: Iterable[Expression]) -> bool:
+    """Whether any of them is a text with a collation other than "C"."""
+    return any(operand.type.collation for operand in operands)
 
 
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:

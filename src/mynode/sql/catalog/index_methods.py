@@ -21,6 +21,7 @@ from mynode.values.types import (
     SqlType,
     has_rows,
     is_comparable,
+    uncollated,
 )
 
 METHODS: Final = {"btree": 403, "hash": 405, "gist": 783, "gin": 2742, "brin": 3580, "spgist": 4000}
@@ -47,7 +48,7 @@ class OperatorClass(Frozen):
         """Whether a column of this type can have the class."""
         if self.type is ANY_ARRAY:
             return type_.element is not None and is_comparable(type_) and not has_rows(type_)
-        return type_.base is self.type or (self.type is TEXT and type_.base in (VARCHAR, CITEXT))
+        return type_.base is self.type or (self.type is TEXT and uncollated(type_).base in (TEXT, VARCHAR, CITEXT))
 
 
 CLASSES: Final = (

@@ -10,7 +10,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType
-from mynode.sql.binding.late import writable_views
+from mynode.sql.binding.late import collations, writable_views
 from mynode.sql.catalog.definitions import check_condition_text, columns_in, default_of, stored_text, with_type
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
@@ -34,6 +34,7 @@ from mynode.values.types import (
     SqlType,
     Value,
     extension_of,
+    uncollated,
 )
 
 
@@ -119,7 +120,7 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
             str(number),
             "NO",
             *(_NOTHING if column.domain is None else _of_type(catalog, column.domain.oid, column.domain.name)),
-            *(_NOTHING if column.collation is None else (catalog.database_name, PG_CATALOG, column.collation)),
+            *_collation_columns(catalog, column),
         )
 
 
@@ -196,8 +197,20 @@ def _domain_constraint_rows(catalog: Catalog) -> Iterator[Row]:
         yield from ((*names[:2], check.name, *names, "NO", "NO") for check in domain.checks)
 
 
+def _collation_columns(catalog: Catalog, column: Column) -> Row:
+    if column.type.collation is None:
+        return _NOTHING if column.collation is None else (catalog.database_name, PG_CATALOG, column.collation)
+    found = collations.collation_of(column.type, catalog.additions)
+    return catalog.database_name, found.schema, found.name
+
+
 def _collation_rows(*more: Value) -> Callable[[Catalog], Iterator[Row]]:
-    return lambda catalog: ((catalog.database_name, PG_CATALOG, name, *more) for name in ("default", *COLLATIONS))
+    def rows(catalog: Catalog) -> Iterator[Row]:
+        yield from ((catalog.database_name, PG_CATALOG, name, *more) for name in ("default", *COLLATIONS))
+        for each in collations.all_collations(catalog.additions):
+            yield catalog.database_name, each.schema, each.name, *more
+
+    return rows
 
 
 _NOTHING: Final = (None, None, None)
@@ -217,6 +230,7 @@ def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
     """The type's name, the length of a text in characters and bytes, the precision, radix and scale of a number, the
     digits of a time, the fields of an interval, and the type's names in `pg_type`.
     """
+    type_ = uncollated(type_)
     kind, arguments = _type_parts(type_)
     length = arguments[0] if arguments and type_.base in TEXTS else None
     number = _PRECISIONS.get(type_.base, (None, None, None))

@@ -58,7 +58,12 @@ FILLINGS: Final = {
     **ACCESS_TABLES,
     **STATISTICS_TABLES,
 }
-_OF_ADDITIONS: Final = ("pg_catalog.pg_extension", "pg_catalog.pg_available_extension", "pg_catalog.pg_ts_")
+_OF_ADDITIONS: Final = (
+    "pg_catalog.pg_extension",
+    "pg_catalog.pg_available_extension",
+    "pg_catalog.pg_ts_",
+    "pg_catalog.pg_collation",
+)
 """How the names of the tables begin that `sql.extensions` fills even if nothing was added to the database."""
 _OF_CURRENT_ROLE: Final = frozenset(
     f"information_schema.{name}" for name in ("enabled_roles", "applicable_roles", "administrable_role_authorizations")

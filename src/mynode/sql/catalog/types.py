@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from functools import cache
 from typing import Final
 
@@ -110,6 +111,8 @@ class TypeFacts(Frozen):
     @property
     def collation(self) -> int:
         """The oid of the type's collation; 0 if it has none."""
+        if self.type.collation is not None:
+            return self.type.collation.oid
         if self.type.base is NAME:
             return C_COLLATION
         element = self.type.element or self.type
@@ -229,7 +232,7 @@ def facts_of(type_: SqlType) -> TypeFacts:
     """The facts about a type of a column, which can be an enumerated type or its array."""
     known = type_facts().get(type_.oid)
     if known is not None:
-        return known
+        return known if type_.collation is None else replace(known, type=type_)
     if range_within(type_) is not None:
         return _of_ranges(type_, type_facts())
     if type_.element is not None:
@@ -251,7 +254,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
             facts.name,
             type_.length,
             facts.by_value,
-            "C" if type_.fields else "S" if type_ is CITEXT else type_.category.value,
+            "C" if type_.fields else "S" if type_ is CITEXT or type_.collation else type_.category.value,
             type_.preferred,
             element,
             type_.array_oid if kind_of(type_) != "b" or type_.array_oid in type_facts() else 0,

@@ -107,12 +107,19 @@ def refusing_new_forms(execute: Execute) -> Execute:
             types += [each.type for schema in catalog.schemas.values() for each in schema.types]
             if any(key.set_on_delete for table in catalog.tables.values() for key in table.foreign_keys):
                 context.require_upgrade("foreign keys that set only some of their columns")
+            if any(_names_collation(each.text) for each in definitions(catalog)):
+                context.require_upgrade("definitions with collations")
             for single in (type_.element or type_ for type_ in types):
                 if _is_new(single):
                     context.require_upgrade(f"columns of type {single}")
         return completion
 
     return run
+
+
+def _names_collation(text: str) -> bool:
+    nodes = ast.walk(parse_stored(text)) if "collate" in text.lower() else ()
+    return any(isinstance(node, ast.CollationName) and not node.is_of_code_points for node in nodes)
 
 
 def _is_new(type_: SqlType) -> bool:

@@ -8,13 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from mynode.relation.extensions import Configuration, Dictionary, Extension
+from mynode.relation.extensions import Collation, Configuration, Dictionary, Extension
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.index_methods import CLASSES
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
 from mynode.sql.catalog.relation_tables import NAMESPACE_OID, TYPE_OID
 from mynode.sql.catalog.types import type_rows
+from mynode.sql.collations.objects import all_collations
 from mynode.sql.extensions.available import AVAILABLE, PLPGSQL, extensions_of
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import MEMBERS, members
@@ -25,7 +26,7 @@ from mynode.values.arrays import Vector
 from mynode.values.types import EXTENSION_TYPES, ObjectId, Row, SqlType, array_of
 
 _CATALOG: Final = SYSTEM_SCHEMAS[BUILT_IN]
-_CLASS_OIDS: Final = {Extension: 3_079, Dictionary: 3_600, Configuration: 3_602}
+_CLASS_OIDS: Final = {Extension: 3_079, Dictionary: 3_600, Configuration: 3_602, Collation: 3_456}
 _FUNCTION_OID, _OPERATOR_CLASS_OID, _FAMILY_OID, _TEMPLATE_OID = 1_255, 2_616, 2_753, 3_764
 _LANGUAGE_C: Final = 13
 _PARSER_FUNCTIONS: Final = ("prsd_start", "prsd_nexttoken", "prsd_end", "prsd_headline", "prsd_lextype")
@@ -117,6 +118,21 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
             yield _CLASS_OIDS[Configuration], configuration.id, _CLASS_OIDS[Dictionary], oid, "n"
 
 
+def _collations(objects: CatalogObjects) -> Iterator[Row]:
+    for each in all_collations(objects.catalog.additions):
+        locales = (None, None, each.locale) if each.provider == "i" else (each.locale, each.locale, None)
+        yield (
+            each.id,
+            each.name,
+            objects.schemas[each.schema],
+            each.owner,
+            each.provider,
+            "d" in each.rules,
+            -1,
+            *locales,
+        )
+
+
 def _comments(objects: CatalogObjects) -> Iterator[Row]:
     for each in objects.catalog.additions.all():
         if each.comment is not None:
@@ -165,6 +181,7 @@ FILLINGS: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_depend": Filling("classid objid refclassid refobjid deptype", _dependencies),
     "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
+    "pg_catalog.pg_collation": Filling(f"{FIXED_TABLES['pg_catalog.pg_collation'].columns} colliculocale", _collations),
     "pg_catalog.pg_ts_config": Filling("oid cfgname cfgnamespace cfgowner cfgparser", _configurations),
     "pg_catalog.pg_ts_config_map": Filling("mapcfg maptokentype mapseqno mapdict", _mappings),
     "pg_catalog.pg_ts_dict": Filling("oid dictname dictnamespace dictowner dicttemplate dictinitoption", _dictionaries),

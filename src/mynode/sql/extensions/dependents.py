@@ -12,7 +12,7 @@ from typing import Any, Final
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog, put_additions, put_table
-from mynode.relation.extensions import Added, Additions, Configuration, Dictionary, Extension
+from mynode.relation.extensions import Added, Additions, Collation, Configuration, Dictionary, Extension
 from mynode.relation.keys import additions_key
 from mynode.relation.schema import Index, Table, UserType
 from mynode.sql import plan
@@ -36,6 +36,7 @@ from mynode.values.types import REGCONFIG, SEARCH_NAMES, SqlType, extension_of, 
 
 _KINDS: Final = {
     Extension: "extension",
+    Collation: "collation",
     Configuration: "text search configuration",
     Dictionary: "text search dictionary",
 }
@@ -50,10 +51,12 @@ def described(found: Added) -> str:
 # --- what a definition uses -------------------------------------------------------------------------------------------
 
 
-def _extensions_in(type_: SqlType) -> Iterator[str | None]:
+def _needed_by(type_: SqlType) -> Iterator[str | int | None]:
+    """The names of the extensions that a type needs, and the oids of its collations."""
     yield extension_of(type_)
+    yield type_.collation and type_.collation.oid
     for _, entry in (type_.element or type_).fields:
-        yield from _extensions_in(entry)
+        yield from _needed_by(entry)
 
 
 def _used(expressions: Iterable[Expression], additions: Additions, *, may_use: bool) -> Additions:
@@ -62,6 +65,8 @@ def _used(expressions: Iterable[Expression], additions: Additions, *, may_use: b
     objects: dict[int, Added] = {}
     for node in with_pauses(expressions):
         names.update((extension_of(node.type), node.function.extension if isinstance(node, Call) else None))
+        if node.type.collation is not None:
+            objects.update({each.id: each for each in additions.collations if each.id == node.type.collation.oid})
         name = node.value if isinstance(node, Constant) else None
         if node.type in SEARCH_NAMES and (name is not None or may_use):
             objects.update({each.id: each for each in needed_for(node.type, name, additions).all()})
@@ -69,6 +74,7 @@ def _used(expressions: Iterable[Expression], additions: Additions, *, may_use: b
         tuple(Extension(each.id, each.schema, each.name) for each in additions.extensions if each.name in names),
         tuple(each for each in objects.values() if isinstance(each, Dictionary)),
         tuple(each for each in objects.values() if isinstance(each, Configuration)),
+        tuple(each for each in objects.values() if isinstance(each, Collation)),
     )
 
 
@@ -105,33 +111,34 @@ def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, 
         parts = [part for _, listed in each.mapping for part in listed] if isinstance(each, Configuration) else [each]
         if each.id != dropped.id and any(_is_part_of(part, dropped) for part in parts):
             yield described(each), f"DROP {_KINDS[type(each)]} IF EXISTS {name_of(each)} CASCADE"
-    if not isinstance(dropped, Extension):
+    if not isinstance(dropped, Extension | Collation):
         return
+    needed = dropped.name if isinstance(dropped, Extension) else dropped.id
     for routine in catalog.routines.values():
         types = [type_of_oid(each) for each in types_of(routine) if isinstance(each, int)]
-        if any(type_ and extension_of(type_) == dropped.name for type_ in types):
+        if any(type_ and extension_of(type_) == needed for type_ in types):
             signature = signature_text(routine, catalog)
             yield f"{routine.kind} {signature}", f"DROP ROUTINE IF EXISTS {signature} CASCADE"
     for view in catalog.views.values():
-        if any(dropped.name in _extensions_in(column.type) for column in view.columns):
+        if any(needed in _needed_by(column.type) for column in view.columns):
             yield f"view {shown(view.key)}", f"DROP VIEW IF EXISTS {shown(view.key, ())} CASCADE"
     for table in with_pauses(catalog.tables.values()):
-        if table.query is not None and any(dropped.name in _extensions_in(column.type) for column in table.columns):
+        if table.query is not None and any(needed in _needed_by(column.type) for column in table.columns):
             yield f"{table.kind} {shown(table.key)}", f"DROP MATERIALIZED VIEW IF EXISTS {shown(table.key, ())} CASCADE"
             continue
         for index in table.indexes:
-            if index.method != "btree" and dropped.name in _class_owners(table, index):
+            if index.method != "btree" and needed in _class_owners(table, index):
                 name = quoted(index.name)
                 owner = f"ALTER TABLE {shown(table.key, ())} DROP CONSTRAINT IF EXISTS {name}"
                 yield (
                     f"index {name}",
                     owner if index.is_constraint else f"DROP INDEX IF EXISTS {quoted(table.schema)}.{name}",
                 )
-        for column in (each for each in table.columns if dropped.name in _extensions_in(each.type)):
+        for column in (each for each in table.columns if needed in _needed_by(each.type)):
             statement = f"ALTER TABLE {shown(table.key, ())} DROP COLUMN IF EXISTS {quoted(column.name)} CASCADE"
             yield f"column {column.name} of table {shown(table.key)}", statement
     for schema in catalog.schemas.values():
-        for type_ in (each for each in schema.types if dropped.name in _extensions_in(each.type)):
+        for type_ in (each for each in schema.types if needed in _needed_by(each.type)):
             yield (
                 f"type {type_.name}",
                 f"DROP {_word_for(type_)} IF EXISTS {quoted(schema.name)}.{quoted(type_.name)} CASCADE",
@@ -180,7 +187,12 @@ def replace_objects(changed: Mapping[int, Added | None], context: ExecutionConte
         for old in _search_objects(before)
         if old.id in new and name_of(old) != name_of(new[old.id])
     }
-    new |= {each.id: each for each in after.extensions}
+    new |= {each.id: each for each in (*after.extensions, *after.collations)}
+    moved = {
+        (old.schema, old.name): f"{quoted(now.schema)}.{quoted(now.name)}"
+        for old in before.collations
+        if (now := new.get(old.id)) and (old.schema, old.name) != (now.schema, now.name)
+    }
     if any(is_configuration for is_configuration, _ in names):
         for table in filter(_stores_names, context.catalog().tables.values()):
             raise FeatureNotSupportedError(
@@ -200,8 +212,8 @@ def replace_objects(changed: Mapping[int, Added | None], context: ExecutionConte
             indexes = tuple(_with_new_configurations(each, after) if each.expressions else each for each in indexes)
         if indexes != table.indexes:
             put_table(context.transaction, replace(table, indexes=indexes))
-    if names:
-        change_definitions(context.transaction, lambda each: _renamed(each.text, names))
+    if names or moved:
+        change_definitions(context.transaction, lambda each: _renamed(each.text, names, moved))
 
 
 def _search_objects(additions: Additions) -> list[Configuration | Dictionary]:
@@ -229,13 +241,15 @@ def _with_current_dictionaries(additions: Additions) -> Additions:
     return replace(additions, configurations=configurations)
 
 
-def _renamed(text: str, names: Mapping[tuple[bool, str], str]) -> str:
+def _renamed(text: str, names: Mapping[tuple[bool, str], str], collations: Mapping[tuple[str, str], str]) -> str:
     edits: dict[int, str] = {}
     for node in ast.walk(parse_stored(text)):
         match node:
             case ast.Cast(ast.StringLiteral(name, position), ast.TypeName("regconfig" | "regdictionary" as kind)):
                 if (new := names.get((kind == REGCONFIG.name, name))) is not None:
                     edits[position] = string_literal(new)
+            case ast.CollationName(str() as schema, name, position) if (schema, name) in collations:
+                edits[position] = collations[schema, name]
     return edited(text, edits)
 
 

@@ -1,4 +1,4 @@
-"""Carries out the statements about extensions and text search objects. They look up their names when they run."""
+"""Runs the statements about extensions, collations and text search objects. Names are looked up at run time."""
 
 from __future__ import annotations
 
@@ -14,15 +14,17 @@ from mynode.base.sql_errors import (
     UndefinedObjectError,
 )
 from mynode.relation.catalog import FIRST_OID, new_id, put_additions
-from mynode.relation.extensions import Added, Configuration, Dictionary, Extension
+from mynode.relation.extensions import Added, Collation, Configuration, Dictionary, Extension
 from mynode.relation.keys import additions_key
 from mynode.relation.names import is_temporary
 from mynode.relation.roles import CREATE
+from mynode.relation.schema import NO_ID
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, current_role, is_member, role_named
+from mynode.sql.collations.objects import look_up as collation_named
 from mynode.sql.execution.context import ExecutionContext, without_rows
-from mynode.sql.extensions import search_objects, syntax
+from mynode.sql.extensions import collations, search_objects, syntax
 from mynode.sql.extensions.available import AVAILABLE, PLPGSQL, extensions_of
 from mynode.sql.extensions.dependents import described, drop, replace_objects
 from mynode.sql.plan.result import Completion
@@ -60,6 +62,8 @@ class _Definition:
         match statement.action:
             case syntax.CreateExtension() as action:
                 self._create_extension(name, action)
+            case syntax.Define() as action if statement.kind == syntax.COLLATION:
+                self._create_collation(name, action)
             case syntax.Define(options) if statement.verb == "CREATE":
                 self._create_search_object(name, options)
             case syntax.Drop(if_exists, cascade):
@@ -74,6 +78,8 @@ class _Definition:
     def _find(self, name: ast.TableName) -> Added | None:
         if self._statement.kind == syntax.EXTENSION:
             return next((each for each in extensions_of(self._additions) if each.name == name.name), None)
+        if self._statement.kind == syntax.COLLATION:
+            return collation_named(self._additions, ast.CollationName(name.schema, name.name, name.position))
         if self._statement.kind == syntax.CONFIGURATION:
             return look_up(configurations(self._additions), name.schema, name.name)
         return look_up(dictionaries(self._additions), name.schema, name.name)
@@ -111,7 +117,7 @@ class _Definition:
         return schema
 
     def _new_id(self) -> int:
-        self._context.require_upgrade("extensions and text search objects")
+        self._context.require_upgrade("extensions, collations and text search objects")
         return FIRST_OID + new_id(self._context.transaction)
 
     def _create_extension(self, name: ast.TableName, action: syntax.CreateExtension) -> None:
@@ -142,6 +148,15 @@ class _Definition:
             draft = Dictionary(self._new_id(), schema, name.name, template, owner=self._me.id)
             others = [option for option in options if option[0] != "template"]
             self._add(dictionaries=(*additions.dictionaries, search_objects.with_options(draft, others)))
+
+    def _create_collation(self, name: ast.TableName, action: syntax.Define) -> None:
+        schema = self._schema(name)
+        new = collations.defined(Collation(NO_ID, schema, name.name, owner=self._me.id), action.options)
+        if action.if_not_exists and self._find(ast.TableName(schema, name.name, 0)) is not None:
+            self.tables.skip(f'collation "{name.name}" already exists', DuplicateObjectError.sqlstate)
+            return
+        self._check_free(schema, name.name)
+        self._add(collations=(*self._additions.collations, replace(new, id=self._new_id())))
 
     def _add(self, **objects: Any) -> None:
         put_additions(self._context.transaction, replace(self._additions, **objects))

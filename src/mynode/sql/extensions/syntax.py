@@ -1,4 +1,4 @@
-"""Parses CREATE, ALTER, DROP and COMMENT ON for extensions, text search configurations and dictionaries."""
+"""Parses CREATE, ALTER, DROP and COMMENT ON for extensions, collations and text search objects."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from mynode.sql.syntax.parser.queries import parse_query
 from mynode.sql.syntax.tokens import DECIMAL, END, INTEGER, STRING
 
 EXTENSION: Final = "extension"
+COLLATION: Final = "collation"
 CONFIGURATION: Final = "text search configuration"
 DICTIONARY: Final = "text search dictionary"
 
@@ -30,9 +31,10 @@ class CreateExtension(Frozen):
 
 
 class Define(Frozen):
-    """`name (option, ...)` after CREATE, or after ALTER for a dictionary."""
+    """`name (option, ...)` after CREATE, or after ALTER for a dictionary. `FROM name` is an option, too."""
 
     options: tuple[Option, ...]
+    if_not_exists: bool = False
 
 
 class Drop(Frozen):
@@ -43,7 +45,7 @@ class Drop(Frozen):
 
 
 class Change(Frozen):
-    """RENAME TO, SET SCHEMA or COMMENT ON, by the field that they set. UPDATE of an extension sets none."""
+    """RENAME TO, SET SCHEMA or COMMENT ON, by the field that they set. UPDATE and REFRESH VERSION set none."""
 
     fields: dict[str, str | None]
 
@@ -120,8 +122,11 @@ def _statement(cursor: Cursor) -> Statement:
     if verb == "DROP":
         if_exists, names = cursor.accept_words("IF", "EXISTS"), _listed(cursor, name)
         return Statement(verb, kind, names, Drop(if_exists, parse_cascade(cursor)))
-    if_not_exists = (verb, kind) == ("CREATE", EXTENSION) and cursor.accept_words("IF", "NOT", "EXISTS")
+    if_not_exists = verb == "CREATE" and kind in (EXTENSION, COLLATION) and cursor.accept_words("IF", "NOT", "EXISTS")
     names = (name(cursor),)
+    if (verb, kind) == ("CREATE", COLLATION):
+        options = (("from", parse_table(cursor)),) if cursor.accept("FROM") else _options(cursor).options
+        return Statement(verb, kind, names, Define(options, if_not_exists))
     if verb == "CREATE":
         action = CreateExtension(if_not_exists, _schema(cursor)) if kind == EXTENSION else _options(cursor)
         return Statement(verb, kind, names, action)
@@ -133,8 +138,8 @@ def _statement(cursor: Cursor) -> Statement:
 
 
 def _kind(cursor: Cursor) -> str:
-    if cursor.expect_word("EXTENSION", "TEXT") == "EXTENSION":
-        return EXTENSION
+    if (word := cursor.expect_word("EXTENSION", "COLLATION", "TEXT")) != "TEXT":
+        return word.lower()
     cursor.expect_word("SEARCH")
     if cursor.token.value in ("parser", "template"):
         raise cursor.unsupported(f"user-defined text search {cursor.token.value}s are", "Use the built-in ones.")
@@ -173,6 +178,9 @@ def _alteration(cursor: Cursor, kind: str) -> Define | Change | ChangeOwner | Ma
         return _options(cursor)
     if kind == EXTENSION and cursor.token.value in ("add", "drop"):
         raise cursor.unsupported("changing the members of an extension is")
+    if kind == COLLATION and _accept(cursor, "REFRESH"):
+        cursor.expect_word("VERSION")
+        return Change({})
     more = (
         ("UPDATE",) if kind == EXTENSION else ("RENAME", "OWNER", *("ADD", "ALTER", "DROP") * (kind == CONFIGURATION))
     )

@@ -29,7 +29,7 @@ from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.process.imports import LateModule
-from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionError
+from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, UndefinedFunctionError
 from mynode.sql.functions.advisory_locks import ADVISORY_LOCKS
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import extreme_of_enum
@@ -176,6 +176,8 @@ def resolve_operator(
     symbol: str, types: Sequence[SqlType], position: int, *, untyped_parameter: bool = False
 ) -> Function:
     """The operator for one or two operand types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
+    if any(type_.collation for type_ in types):
+        types = _of_one_collation(symbol, types, position)
     chosen = _operators_for(symbol, tuple(types), untyped_parameter, installed())
     if len(chosen) == 1:
         return chosen[0]
@@ -192,6 +194,19 @@ def resolve_operator(
         position=position,
         hint="Use AND." if symbol == "&&" and BOOLEAN in types else hint,
     )
+
+
+def _of_one_collation(symbol: str, types: Sequence[SqlType], position: int) -> Sequence[SqlType]:
+    """A text without a collation is compared by that of the other operand."""
+    (first, *others) = (type_ for type_ in types if type_.collation)
+    if any(other.collation != first.collation for other in others):
+        raise IndeterminateCollationError(
+            "could not determine which collation to use for string comparison",
+            position=position,
+            hint="Use the COLLATE clause to set the collation explicitly.",
+        )
+    is_comparison = symbol in ("=", "<>", "<", "<=", ">", ">=")
+    return [first if is_comparison and find_cast(type_, first, CastLevel.IMPLICIT) else type_ for type_ in types]
 
 
 def resolve_function(
@@ -244,9 +259,9 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return array_agg_of(given)
     if name in ("min", "max") and given is not None and given.labels:
         return extreme_of_enum(name, given)
-    if name in ("min", "max") and given is CITEXT:
+    if name in ("min", "max") and given is not None and (given is CITEXT or (given.collation and not given.element)):
         return replace(resolve_aggregate(name, (UUID,), position), parameter=given, result=given)
-    for wanted in (given, TEXT if given in (UNKNOWN, CITEXT, *SAME_AS_TEXT) else None):
+    for wanted in (given, TEXT if given in (UNKNOWN, CITEXT, *SAME_AS_TEXT) or (given and given.collation) else None):
         for aggregate in fitting:
             if aggregate.parameter is wanted or len(fitting) == 1:
                 return aggregate

@@ -95,7 +95,7 @@ def _bare(value: Expression, terms: Terms) -> Expression:
     """The value without casts that keep its terms, such as that from `varchar[]` to `text[]`."""
     while isinstance(value, Call) and value.function.name == f"{CAST_SYMBOL}{value.type}":
         source, target = value.arguments[0].type, value.type
-        source = VARCHAR if source is CITEXT and terms.of_text else source
+        source = VARCHAR if (source is CITEXT or source.collation) and terms.of_text else source
         if source is target or not _keeps_terms(source.element or source, target.element or target):
             break
         value = value.arguments[0]

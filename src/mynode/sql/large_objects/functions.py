@@ -6,7 +6,6 @@ from dataclasses import replace
 from itertools import count
 from typing import Final, NoReturn
 
-from mynode.base.errors import OperationRefusedError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_ROW_BYTES
@@ -14,6 +13,7 @@ from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidParameterValueError,
     NumericOutOfRangeError,
+    PrerequisiteStateError,
     ProgramLimitExceededError,
     UndefinedObjectError,
     UniqueViolationError,
@@ -261,6 +261,6 @@ def _target(context: ExecutionContext, number: int, command: str) -> tuple[Store
     """Privileges were checked by `lo_open`. The object is read again, so that nobody deletes it before COMMIT."""
     descriptor = _descriptor(context, number)
     if descriptor.snapshot is not None:
-        raise OperationRefusedError(f"large object descriptor {number} was not opened for writing")
+        raise PrerequisiteStateError(f"large object descriptor {number} was not opened for writing")
     transaction = writer_of(context, command)
     return permitted(context, transaction, descriptor.oid, "")[0], transaction

@@ -22,6 +22,7 @@ from mynode.relation.names import RelationKey, real_schema, relation_key, search
 from mynode.relation.schema import Column
 from mynode.sql.binding.definition_text import relation_argument
 from mynode.sql.binding.dependencies import Kind, Name
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import current_catalog, schema_of_type
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.scope import ColumnIds
@@ -80,6 +81,9 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
             yield node.position, str(Name(Kind.FUNCTION, routine.schema, routine.name))
         elif isinstance(node, ast.TypeName | ast.FunctionCall) and node.schema is not None:
             yield node.position, quoted(node.name)  # It belongs to an extension, which can move to another schema.
+        elif isinstance(node, ast.CollationName) and not node.is_of_code_points:
+            found = collations.find_collation(node)
+            yield node.position, f"{quoted(found.schema)}.{quoted(found.name)}"
         elif isinstance(node, ast.StringLiteral) and (casts := notes.casts(node)):
             value = casts[0]
             type_, text = REGCLASS if id(node) in relations else value.type, node.value

@@ -12,8 +12,10 @@ from mynode.base.invariant import unreachable
 from mynode.relation.roles import SELECT
 from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Table, new_table
 from mynode.sql.binding.index_expressions import column_names
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import TableNames, full_type_name
 from mynode.sql.catalog.definitions import default_of
+from mynode.sql.functions.late import current_additions
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -81,7 +83,11 @@ def _type_name(column: Column) -> ast.TypeName:
     elif single.labels or is_composite(single):
         text = full_type_name(single.oid, single.name) + "[]" * (single is not column.type)
     cast = parse_stored_expression(f"NULL::{text}")
-    return cast.type if isinstance(cast, ast.Cast) else unreachable(f"{text} is a type")
+    name = cast.type if isinstance(cast, ast.Cast) else unreachable(f"{text} is a type")
+    if column.type.collation is None or column.domain is not None:
+        return name
+    found = collations.collation_of(column.type, current_additions())
+    return replace(name, collation=ast.CollationName(found.schema, found.name, 0))
 
 
 def _stored(text: str | None) -> ast.StoredExpression | None:

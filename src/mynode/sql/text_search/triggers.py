@@ -19,7 +19,7 @@ from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
 from mynode.relation.schema import Table
 from mynode.sql.text_search.documents import to_vector
 from mynode.sql.text_search.objects import configuration
-from mynode.values.types import CITEXT, REGCONFIG, TEXTS, TSVECTOR, Row, SqlType
+from mynode.values.types import CITEXT, REGCONFIG, TEXTS, TSVECTOR, Row, SqlType, uncollated
 
 
 def vector_updater(trigger: Trigger, table: Table, additions: Additions) -> Callable[[Row], Row]:
@@ -50,6 +50,6 @@ def _ordinal(table: Table, name: str, types: Sequence[SqlType], wanted: str) -> 
     ordinal = table.ordinal_of(name)
     if ordinal is None:
         raise UndefinedColumnError(f'column "{name}" does not exist')
-    if table.columns[ordinal].type.base not in types:
+    if uncollated(table.columns[ordinal].type).base not in types:
         raise DatatypeMismatchError(f'column "{name}" is not of {wanted} type')
     return ordinal

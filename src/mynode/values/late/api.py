@@ -11,6 +11,7 @@ from mynode.base.sql_errors import InvalidNameError
 from mynode.values.citext import Citext
 from mynode.values.documents import Json, Jsonb
 from mynode.values.late import hstore, tsquery, tsvector
+from mynode.values.late.collations import collator as collator
 from mynode.values.types import (
     CITEXT,
     HSTORE,

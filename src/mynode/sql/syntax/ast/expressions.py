@@ -35,6 +35,19 @@ class TableName(Located):
         return self.name if self.schema is None else f"{self.schema}.{self.name}"
 
 
+class CollationName(Located):
+    """`[schema.]name` after COLLATE. The position is that of `name`."""
+
+    schema: str | None
+    name: str
+    position: int
+
+    @property
+    def is_of_code_points(self) -> bool:
+        """Whether it is "C" or an alias of it, which is the order of all texts without a collation."""
+        return self.schema in (None, "pg_catalog") and self.name in ("C", "POSIX", "default", "ucs_basic")
+
+
 class TypeName(Located):
     """The name of a type, in lower case with one space between its words: `double precision`.
 
@@ -44,6 +57,7 @@ class TypeName(Located):
         arguments: the numbers in parentheses, as in `numeric(10, 2)` or `varchar(20)`.
         is_array: whether it is an array of this type, as in `INTEGER[]`.
         schema: given only for user-defined types.
+        collation: after COLLATE in a definition, unless that is "C" or an alias of it.
     """
 
     name: str
@@ -51,6 +65,7 @@ class TypeName(Located):
     position: int
     is_array: bool = False
     schema: str | None = None
+    collation: CollationName | None = None
 
 
 # --- literals -------------------------------------------------------------------------------------------------------
@@ -348,6 +363,14 @@ class Cast(Located):
     position: int
 
 
+class Collate(Located):
+    """`operand COLLATE name`."""
+
+    operand: Expression
+    collation: CollationName
+    position: int
+
+
 class FunctionCall(Located):
     """`name([DISTINCT] arguments [ORDER BY order_by]) [FILTER (WHERE filter)] [OVER over]`, or `name(*)`.
 
@@ -500,6 +523,7 @@ Expression: TypeAlias = (
     | SimilarTo
     | Case
     | Cast
+    | Collate
     | FunctionCall
     | RowValue
     | WholeRow

@@ -13,12 +13,12 @@ from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.indexes import parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_cascade,
-    parse_collation,
     parse_column,
     parse_relation,
     parse_table,
     parse_type,
     skip_storage_parameters,
+    with_collation,
 )
 from mynode.sql.syntax.parser.partitions import parse_attach, parse_detach
 from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines, refuse
@@ -336,8 +336,7 @@ def _parse_type_change(cursor: Cursor, column: ast.Identifier, position: int) ->
     if cursor.token.value != "type":
         raise cursor.error("TYPE")
     cursor.advance()
-    type_name = parse_type(cursor)
-    collation = parse_collation(cursor) if cursor.accept("COLLATE") else None
+    type_name, collation = with_collation(cursor, parse_type(cursor))
     using = None
     if cursor.accept("USING"):
         with cursor.without_parameters():

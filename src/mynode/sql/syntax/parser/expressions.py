@@ -529,9 +529,8 @@ def _overlaps(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 
 
 def _collate(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    cursor.advance()
-    parse_collation(cursor)
-    return left
+    position = cursor.advance().position
+    return ast.Collate(left, parse_collation(cursor), position)
 
 
 def _subscript(cursor: Cursor, left: ast.Expression) -> ast.Expression:

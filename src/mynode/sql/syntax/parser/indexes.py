@@ -122,18 +122,24 @@ def parse_index_columns(cursor: Cursor) -> tuple[ast.IndexColumn, ...]:
 
 def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:
     value: ast.Identifier | ast.StoredExpression
+    start = cursor.token.position
     if cursor.accept("("):
         value = parse_stored_expression(cursor)
         cursor.expect(")")
     elif cursor.following.symbol == "(":
-        start = cursor.token.position
         with cursor.without_parameters():
             call = parse_expression(cursor, powers.CAST)
         value = ast.StoredExpression(call, cursor.text_since(start))
     else:
         value = parse_column(cursor)
     if cursor.accept("COLLATE"):
-        parse_collation(cursor)
+        name = parse_collation(cursor)
+        operand = (
+            ast.ColumnReference(None, value.name, value.position)
+            if isinstance(value, ast.Identifier)
+            else value.expression
+        )
+        value = ast.StoredExpression(ast.Collate(operand, name, name.position), cursor.text_since(start))
     operator_class = parse_table(cursor).name if cursor.symbol == IDENTIFIER else None
     if operator_class is not None and cursor.symbol == "(":
         skip_storage_parameters(cursor, _CLASS_PARAMETERS)

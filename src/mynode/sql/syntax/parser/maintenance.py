@@ -26,7 +26,7 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
     kind = _COMMENTED.get(cursor.token.value.upper())
     if cursor.token.value in ("function", "procedure", "aggregate", "routine", "trigger"):
         raise AboutRoutines
-    if cursor.token.value in ("extension", "text"):
+    if cursor.token.value in ("extension", "collation", "text"):
         raise AboutExtensions
     if cursor.token.value == "materialized":
         raise AboutMaterialized

@@ -9,7 +9,6 @@ from typing import Final
 from mynode.base.sql_errors import (
     InvalidParameterValueError,
     SqlSyntaxError,
-    UndefinedObjectError,
     UndefinedTypeError,
 )
 from mynode.sql.syntax import ast
@@ -100,17 +99,19 @@ def parse_large_object(cursor: Cursor) -> ast.TableName:
     return ast.TableName(None, token.text, token.position)
 
 
-_COLLATIONS: Final = frozenset({"C", "POSIX", "default", "ucs_basic"})
+def parse_collation(cursor: Cursor) -> ast.CollationName:
+    """The name after COLLATE."""
+    first = cursor.name("a collation")
+    last = cursor.word("a collation") if cursor.accept(".") else first
+    return ast.CollationName(None if last is first else first.value, last.value, last.position)
 
 
-def parse_collation(cursor: Cursor) -> str:
-    """The name after COLLATE. All texts are ordered by code points, which is the collation "C" of PostgreSQL."""
-    name = parse_table(cursor)
-    if name.name not in _COLLATIONS:
-        raise UndefinedObjectError(
-            f'collation "{name.name}" for encoding "UTF8" does not exist', position=name.position, hint='Use "C".'
-        )
-    return name.name
+def with_collation(cursor: Cursor, type_: ast.TypeName) -> tuple[ast.TypeName, str | None]:
+    """`[COLLATE name]` in a definition. Returns the type with it, or the name if it is "C" or an alias of it."""
+    if not cursor.accept("COLLATE"):
+        return type_, None
+    name = parse_collation(cursor)
+    return (type_, name.name) if name.is_of_code_points else (replace(type_, collation=name), None)
 
 
 _STORAGE_PARAMETERS: Final = frozenset(

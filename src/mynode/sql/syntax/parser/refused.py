@@ -18,7 +18,6 @@ REFUSED: Final = {
     "CREATE RULE": ("rules are", "Use a view for queries, and change its underlying tables."),
     "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
     "CREATE FOREIGN": ("foreign tables are", "Copy the data with COPY."),
-    "CREATE COLLATION": ("collations are", 'All texts are compared by their code points, as with COLLATE "C".'),
     "CREATE STATISTICS": ("statistics are", "The planner estimates row counts automatically."),
     "CREATE TABLESPACE": ("tablespaces are", "Each node keeps all its data in one directory."),
     "INHERITS": (
@@ -70,7 +69,7 @@ def refuse(cursor: Cursor, before: str = "") -> None:
     words = f"{before} {cursor.token.value.upper()}".lstrip()
     if words in _OF_ROUTINES:
         raise AboutRoutines
-    if words in ("CREATE EXTENSION", "CREATE TEXT"):
+    if words in ("CREATE EXTENSION", "CREATE COLLATION", "CREATE TEXT"):
         raise AboutExtensions
     if words in ("CREATE MATERIALIZED", "REFRESH"):
         raise AboutMaterialized

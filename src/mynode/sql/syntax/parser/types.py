@@ -7,11 +7,11 @@ from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_cascade,
-    parse_collation,
     parse_column,
     parse_table,
     parse_tables,
     parse_type,
+    with_collation,
 )
 from mynode.sql.syntax.parser.roles import at_owner, parse_owner
 from mynode.sql.syntax.parser.tables import parse_table_constraint
@@ -26,9 +26,7 @@ def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum | ast.Cre
         cursor.advance()
         attributes: list[tuple[ast.Identifier, ast.TypeName]] = []
         while cursor.accept("," if attributes else "("):
-            attributes.append((parse_column(cursor), parse_type(cursor)))
-            if cursor.accept("COLLATE"):
-                parse_collation(cursor)
+            attributes.append((parse_column(cursor), with_collation(cursor, parse_type(cursor))[0]))
         cursor.expect(")")
         return ast.CreateComposite(name, tuple(attributes), position)
     if cursor.symbol != "AS" or cursor.following.value != "enum":
@@ -88,9 +86,7 @@ def _parse_attribute_change(
         if cursor.accept("SET"):
             cursor.expect_word("DATA")
         cursor.expect_word("TYPE")
-    type_ = parse_type(cursor)
-    if cursor.accept("COLLATE"):
-        parse_collation(cursor)
+    type_, _ = with_collation(cursor, parse_type(cursor))
     parse_cascade(cursor)
     if word == "ALTER":
         return ast.SetType(name, type_, None, position)
@@ -159,8 +155,8 @@ def parse_create_domain(cursor: Cursor, position: int) -> ast.CreateDomain:
             not_null = True
         elif cursor.accept("DEFAULT"):
             default = parse_stored_expression(cursor)
-        elif cursor.accept("COLLATE"):
-            parse_collation(cursor)
+        elif cursor.symbol == "COLLATE":
+            type_, _ = with_collation(cursor, type_)
         elif not cursor.accept("NULL"):
             return ast.CreateDomain(name, type_, default, not_null, tuple(checks), position)
 
