@@ -21,7 +21,7 @@ from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError
 from mynode.base.security.access import Access, parse_target
 from mynode.base.security.certificates import Certificates
-from mynode.cluster.certificates import create_ca, create_client, create_node
+from mynode.cluster.admin.certificates import create_ca, create_client, create_node
 from mynode.config import NodeConfig
 from mynode.embedded import open_embedded
 from mynode.node.running import find_certificates, run_node

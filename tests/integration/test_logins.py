@@ -26,7 +26,7 @@ from mynode.base.security.access import parse_target
 from mynode.base.security.certificates import Certificates
 from mynode.base.security.scram import Verifier
 from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectError
-from mynode.cluster.certificates import create_ca, create_client, create_node
+from mynode.cluster.admin.certificates import create_ca, create_client, create_node
 from mynode.embedded import EmbeddedTransport, open_embedded
 from mynode.relation.roles import Roles
 from mynode.rpc.operator import ask_transfer

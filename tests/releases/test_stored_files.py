@@ -13,7 +13,7 @@ import trio
 import mynode
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DiskError
-from mynode.cluster.restore import restore
+from mynode.cluster.admin.restore import restore
 from mynode.inspect.check import run_check
 from mynode.inspect.dump import run_dump
 from mynode.inspect.repair import run_repair

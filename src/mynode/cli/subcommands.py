@@ -216,7 +216,7 @@ def status(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Show the status of every node."""
-    from mynode.cluster.report import show_status
+    from mynode.cluster.admin.status import show_status
 
     raise typer.Exit(show_status(_joined(addresses), as_json=output_format == "json", token_file=cluster_token_file))
 
@@ -229,7 +229,7 @@ def transfer_leader(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Hand leadership over to another node."""
-    from mynode.cluster.operations import transfer_leader as transfer
+    from mynode.cluster.admin.leader import transfer_leader as transfer
 
     raise typer.Exit(transfer(_joined(addresses), node, cluster_token_file))
 
@@ -245,7 +245,7 @@ def members_list(
     output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the cluster's members, as the leader knows them."""
-    from mynode.cluster.members import list_members
+    from mynode.cluster.admin.members import list_members
 
     raise typer.Exit(list_members(_joined(addresses), as_json=output_format == "json"))
 
@@ -259,7 +259,7 @@ def members_add(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Add a node that was started with the setting `join`, and wait until it is a voter."""
-    from mynode.cluster.members import add_member
+    from mynode.cluster.admin.members import add_member
 
     raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout))
 
@@ -272,7 +272,7 @@ def members_move(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Change the address at which nodes and clients reach a member."""
-    from mynode.cluster.members import move_member
+    from mynode.cluster.admin.members import move_member
 
     raise typer.Exit(move_member(_joined(addresses), node, cluster_token_file))
 
@@ -285,7 +285,7 @@ def members_remove(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Remove a node permanently. It stops; if it leads, it hands over first."""
-    from mynode.cluster.members import remove_member
+    from mynode.cluster.admin.members import remove_member
 
     raise typer.Exit(remove_member(_joined(addresses), node, cluster_token_file))
 
@@ -300,7 +300,7 @@ _DEFAULT_CERTIFICATES = Path("certs")
 @certs_app.command("create-ca")
 def certs_create_ca(directory: _Certificates = _DEFAULT_CERTIFICATES) -> None:
     """Create the CA that signs all certificates of a cluster. Keep ca.key secret."""
-    from mynode.cluster.certificates import create_ca
+    from mynode.cluster.admin.certificates import create_ca
 
     raise typer.Exit(create_ca(directory))
 
@@ -313,7 +313,7 @@ def certs_create_node(
     days: _Days = 365,
 ) -> None:
     """Create the certificate of a node, or renew it."""
-    from mynode.cluster.certificates import create_node
+    from mynode.cluster.admin.certificates import create_node
 
     raise typer.Exit(create_node(directory, node, hosts, days))
 
@@ -325,7 +325,7 @@ def certs_create_client(
     days: _Days = 365,
 ) -> None:
     """Create the certificate of a user, or renew it."""
-    from mynode.cluster.certificates import create_client
+    from mynode.cluster.admin.certificates import create_client
 
     raise typer.Exit(create_client(directory, user, days))
 
@@ -412,7 +412,7 @@ def backup(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Write a consistent backup of a running cluster to a file. Clients can keep writing."""
-    from mynode.cluster.backup import back_up
+    from mynode.cluster.admin.backup import back_up
 
     raise typer.Exit(back_up(file, _joined(addresses), since, cluster_token_file))
 
@@ -434,7 +434,7 @@ def restore(
     ] = None,
 ) -> None:
     """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR`."""
-    from mynode.cluster.restore import restore as restore_backups
+    from mynode.cluster.admin.restore import restore as restore_backups
 
     raise typer.Exit(restore_backups(files, data_dir, nodes, at))
 
@@ -446,7 +446,7 @@ def recover(
     data_dir: _NewDirectory,
 ) -> None:
     """Create a one-node cluster from the survivors of a cluster that has lost its majority."""
-    from mynode.cluster.recover import recover as recover_cluster
+    from mynode.cluster.admin.recover import recover as recover_cluster
 
     raise typer.Exit(recover_cluster(directories, lost, data_dir))
 

@@ -1,1 +1,1 @@
-"""Nodes as processes of the operating system, a launcher for a cluster on one machine, and commands for operators."""
+"""Nodes as processes of the operating system, and a launcher for a cluster on one machine."""

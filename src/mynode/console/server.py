@@ -43,9 +43,9 @@ from mynode.base.ids import NodeId
 from mynode.base.security.access import parse_target
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.client.client import Client
+from mynode.cluster.admin.leader import ask_leader
 from mynode.cluster.directory import ClusterPlan, check_addresses_free
 from mynode.cluster.faults import Fault, Faults
-from mynode.cluster.operations import ask_leader
 from mynode.console.bank import Bank
 from mynode.console.chapters import show_chapter
 from mynode.console.events import Emit, EventStream, tell_changes, tell_nodes

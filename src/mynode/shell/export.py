@@ -30,7 +30,7 @@ from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.parameters import checked
 from mynode.client.session import Session
 from mynode.client.statement import Limit
-from mynode.cluster.progress import Progress
+from mynode.cluster.admin.progress import Progress
 from mynode.observability.logging import log_warnings_only
 from mynode.session.api import ColumnInfo, Row, Value
 from mynode.shell.copying import RowWriter, copy_statement

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import UndefinedTableError
-from mynode.cluster.report import COLUMNS, status_rows
+from mynode.cluster.admin.status import COLUMNS, status_rows
 from mynode.shell.catalog import describe_indexes, describe_rest, describe_table, list_tables
 from mynode.shell.tables import plain_table
 

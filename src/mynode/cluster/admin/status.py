@@ -57,7 +57,7 @@ def _ask_all(addresses: Sequence[Address], access: Access, token_file: Path | No
         reports = dict(zip(addresses, threads.map(lambda address: _ask(address, access), addresses), strict=True))
     refusing = [address for address, report in reports.items() if report.pop("wants_login", False)]
     if refusing and access.user is None and token_file is not None and token_file.exists():
-        from mynode.cluster.operations import statuses_by_token
+        from mynode.cluster.admin.leader import statuses_by_token
 
         for address, found in statuses_by_token(refusing, token_file, access).items():
             reports[address] = {"address": str(address), **found}

@@ -30,7 +30,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.base.limits import MAX_LOAD_BYTES
 from mynode.base.process.exit_codes import EXIT_DONE
-from mynode.cluster.restore import make_cluster
+from mynode.cluster.admin.restore import make_cluster
 from mynode.machine.machine import Machine
 from mynode.node.files import NodeFiles, open_files
 from mynode.raft.membership import Membership, decode_membership

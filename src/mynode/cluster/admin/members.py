@@ -25,7 +25,7 @@ from mynode.base.ids import NodeId
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.cluster_token import ClusterToken
-from mynode.cluster.operations import ask_leader, token_for
+from mynode.cluster.admin.leader import ask_leader, token_for
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_change, ask_identity, ask_members, ask_status

@@ -15,8 +15,8 @@ from mynode.base.errors import ConfigError
 from mynode.base.ids import Version
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.base.sql_errors import SqlError
+from mynode.cluster.admin.progress import Progress
 from mynode.cluster.directory import local_members, write_cluster_file
-from mynode.cluster.progress import Progress
 from mynode.machine.succession import first_version, inherited
 from mynode.mvcc import keyspace
 from mynode.mvcc.history import HORIZON_KEY, historic_view, history_key, horizon, version_at

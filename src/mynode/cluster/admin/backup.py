@@ -21,8 +21,8 @@ from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedEr
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.cluster_token import ClusterToken
-from mynode.cluster.operations import token_for
-from mynode.cluster.progress import Progress
+from mynode.cluster.admin.leader import token_for
+from mynode.cluster.admin.progress import Progress
 from mynode.rpc.backup import IncomingBackup, open_backup
 from mynode.rpc.bridge import open_bridge
 

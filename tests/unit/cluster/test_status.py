@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from mynode.cluster.report import has_quorum, status_rows, troubles
+from mynode.cluster.admin.status import has_quorum, status_rows, troubles
 from mynode.raft.effects import Role
 from tests.support.ports import STATUS
 

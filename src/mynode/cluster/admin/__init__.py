@@ -1,0 +1,1 @@
+"""The commands for operators: status, members, leadership, certificates, backups and recovery."""
