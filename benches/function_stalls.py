@@ -23,7 +23,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_ROW_BYTES, SWITCH_INTERVAL_S
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.cluster.node_process import collect_garbage_seldom
+from mynode.cluster.node_process import collect_garbage_rarely
 from mynode.embedded import open_embedded
 from tests.support.largest_calls import largest_calls
 
@@ -31,7 +31,7 @@ SHOWN: Final = 20
 
 
 async def main(calls_each: int, seed: int) -> None:
-    collect_garbage_seldom()
+    collect_garbage_rarely()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     watch, beat = Watch(), Beat()
     trio.lowlevel.add_instrument(watch)

@@ -20,7 +20,7 @@ from mynode.base.limits import SWITCH_INTERVAL_S
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.client.session import Session
-from mynode.cluster.node_process import collect_garbage_seldom
+from mynode.cluster.node_process import collect_garbage_rarely
 from mynode.embedded import open_embedded
 
 BEAT_S = 0.01
@@ -151,7 +151,7 @@ async def measure(case: Case, session: Session, watch: Watch, beat: Beat) -> Non
 
 
 async def main(rows: int, names: list[str]) -> None:
-    collect_garbage_seldom()
+    collect_garbage_rarely()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     watch, beat = Watch(), Beat()
     trio.lowlevel.add_instrument(watch)

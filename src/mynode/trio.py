@@ -11,9 +11,9 @@ from typing import Final
 from mynode.base.errors import ConfigError
 from mynode.base.security.access import parse_target
 from mynode.client.client import Client, open_client
+from mynode.client.exception_groups import without_group
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
 from mynode.client.session import Session
-from mynode.client.without_group import without_group
 from mynode.relation.catalog import FIRST_NAME
 
 __all__ = ["Client", "Session", "connect"]

@@ -19,6 +19,7 @@ from mynode.base.errors import (
 )
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, SerializationFailureError
+from mynode.client.exception_groups import without_group
 from mynode.client.nodes import MakeTransport, NodeSet
 from mynode.client.options import ClientOptions
 from mynode.client.parameters import checked
@@ -29,7 +30,6 @@ from mynode.client.session import Session
 from mynode.client.statement import Limit, Placement
 from mynode.client.status import StatusReport
 from mynode.client.transport import Transport
-from mynode.client.without_group import without_group
 from mynode.session.api import TransactionStatus
 
 T = TypeVar("T")

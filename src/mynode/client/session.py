@@ -38,11 +38,11 @@ from mynode.base.errors import (
 )
 from mynode.base.ids import SessionId
 from mynode.base.sql_errors import InFailedTransactionError, SerializationFailureError
+from mynode.client.execute_many import Repetition
 from mynode.client.link import Link
 from mynode.client.nodes import Node, NodeSet
 from mynode.client.parameters import Call, checked
 from mynode.client.phases import ANSWERED, UNANSWERED, Fate, Phase
-from mynode.client.repetition import Repetition
 from mynode.client.result import Result
 from mynode.client.rows import RowStream
 from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement

@@ -19,7 +19,7 @@ import trio
 from setproctitle import setproctitle
 
 from mynode.base.process.exit_codes import EXIT_FAILED
-from mynode.cluster.node_process import collect_garbage_seldom
+from mynode.cluster.node_process import collect_garbage_rarely
 
 
 class ForkedNode:
@@ -29,7 +29,7 @@ class ForkedNode:
         its_input, self._input = os.pipe()
         self._output, its_output = os.pipe()
         self._code: int | None = None
-        collect_garbage_seldom()  # A collection in the child would copy all shared pages.
+        collect_garbage_rarely()  # A collection in the child would copy all shared pages.
         sys.stdout.flush()
         self.pid = os.fork()
         if self.pid == 0:

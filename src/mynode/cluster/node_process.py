@@ -28,13 +28,13 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
     nodes stop even if it is killed by `kill -9`. Through the pipe, it can also break the node (`mynode.node.faults`).
     """
     configure_logging(config.log_level, config.log_format)
-    collect_garbage_seldom()
+    collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     trio.run(_run_until_stopped, config, follow_stdin)
 
 
-def collect_garbage_seldom() -> None:
+def collect_garbage_rarely() -> None:
     """Make full garbage collections rare, because with a million rows they pause the node for an election timeout.
 
     A full collection visits the whole tree. It is rarely needed: reference counts free everything except cycles. Young

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from mynode.base.seldom import Seldom
+from mynode.base.log_throttle import LogThrottle
 
 if TYPE_CHECKING:
     from mynode.config import LogFormat, LogLevel  # a slow import, only needed for types
@@ -58,10 +58,10 @@ class _LibraryHandler(logging.Handler):
 
     def __init__(self) -> None:
         super().__init__()
-        self._seldom = Seldom()
+        self._throttle = LogThrottle()
 
     def emit(self, record: logging.LogRecord) -> None:
-        left_out = self._seldom.due((record.name, record.msg))
+        left_out = self._throttle.due((record.name, record.msg))
         if left_out is not None:
             logger = structlog.get_logger(library=record.name, **left_out)
             logger.log(record.levelno, record.getMessage(), exc_info=record.exc_info)

@@ -21,7 +21,7 @@ from mynode.actors.auxiliary.tracer import TRACES_KEPT, Tracer
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.ids import NodeId
-from mynode.base.seldom import Seldom
+from mynode.base.log_throttle import LogThrottle
 from mynode.observability.otlp import ExportError, post
 from mynode.session.data import SessionRegistry
 from mynode.session.tracing import EXPLANATIONS, Mark, Point, Trace
@@ -40,10 +40,10 @@ _COMMENT_CHARS: Final = 1_000
 async def export_spans(url: str, identity: NodeIdentity, registry: SessionRegistry, tracer: Tracer) -> None:
     """Post the traces of this node's sessions to `url`, until cancelled."""
     waiting: Inbox[tuple[Trace, Json]] = Inbox(TRACES_KEPT)
-    seldom = Seldom()
+    throttle = LogThrottle()
 
     def warn(what: str, reason: str) -> None:
-        if (left_out := seldom.due(what)) is not None:
+        if (left_out := throttle.due(what)) is not None:
             log.warning(what, reason=reason, **left_out)
 
     def take(trace: Trace, sql: str) -> None:

@@ -25,14 +25,14 @@ import structlog
 import trio
 
 from mynode.base.invariant import invariant, unreachable
-from mynode.base.seldom import Seldom
+from mynode.base.log_throttle import LogThrottle
 from mynode.rpc.loop import Running, TrioDrivenLoop
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 log = structlog.get_logger(__name__)
-_seldom = Seldom()
+_throttle = LogThrottle()
 
 
 class _Bridge(TrioDrivenLoop):
@@ -74,7 +74,7 @@ class _Bridge(TrioDrivenLoop):
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         """Log an error that asyncio only reports, for example if a connection breaks while it is being accepted."""
         what = context.get("message")
-        left_out = _seldom.due(what)
+        left_out = _throttle.due(what)
         if left_out is not None:
             log.error("asyncio reports", what=what, exc_info=context.get("exception"), **left_out)
 

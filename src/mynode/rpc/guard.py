@@ -27,8 +27,8 @@ from mynode.base.errors import (
     WrongIncarnationError,
 )
 from mynode.base.limits import FIRST_MESSAGE_TIMEOUT_S, MAX_CONNECTIONS, MAX_FIRST_MESSAGE_BYTES
+from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
-from mynode.base.seldom import Seldom
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.rpc.callers import bounded, check_operator, has_login
 from mynode.rpc.errors import handler
@@ -57,7 +57,7 @@ class Guard:
         self._token = token
         self._logins = logins
         self._identity = identity
-        self._seldom = Seldom()
+        self._throttle = LogThrottle()
 
     async def greet(self, stream: Stream[v1.GreetRequest, ProtoMessage]) -> None:
         """Answer `ClusterService.Greet`: prove this node's knowledge of the token."""
@@ -131,7 +131,7 @@ class Guard:
         _trust(connection)
 
     def _log(self, route: str, caller: tuple[str, int] | None, error: MyNodeError | GRPCError) -> None:
-        left_out = self._seldom.due((route, type(error)))
+        left_out = self._throttle.due((route, type(error)))
         if left_out is not None:
             host = None if caller is None else caller[0]
             log.warning("call refused", call=route, caller=host, reason=error.message, **left_out)

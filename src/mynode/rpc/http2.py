@@ -39,9 +39,9 @@ from mynode.base.limits import (
     MEMBER_CONNECTIONS,
     MIB,
 )
+from mynode.base.log_throttle import LogThrottle
 from mynode.base.process.forks import keep_from_children
 from mynode.base.security.cluster_token import Greeting
-from mynode.base.seldom import Seldom
 from mynode.rpc.bridge import as_asyncio
 from mynode.rpc.direct import DirectBuffer, buffer_of, check_size, receive_plain_frames
 from mynode.rpc.internals import GracefulH2Connection, Servable, configuration, http2_of, incomplete_bytes
@@ -288,7 +288,7 @@ class BoundedProtocol(H2Protocol):
     """
 
     connection: BoundedConnection
-    _seldom: ClassVar = Seldom()
+    _throttle: ClassVar = LogThrottle()
 
     def __init__(self, base: H2Protocol, open_connections: OpenConnections) -> None:
         super().__init__(base.handler, base.config, base.h2_config)
@@ -388,7 +388,7 @@ class BoundedProtocol(H2Protocol):
         self.abort()
 
     def _log_end(self, reason: str, detail: str = "") -> None:
-        left_out = self._seldom.due(reason)
+        left_out = self._throttle.due(reason)
         if left_out is not None:
             log.info("connection closed", reason=f"{reason}: {detail}" if detail else reason, **left_out)
 

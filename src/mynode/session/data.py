@@ -68,8 +68,8 @@ from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import check_may_be_replica, current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
-from mynode.sql.execution.allowance import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.execution.context import Memory, in_batches
+from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks

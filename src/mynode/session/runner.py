@@ -52,9 +52,9 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.late import policies
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
-from mynode.sql.execution.allowance import allowance
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
+from mynode.sql.execution.work_memory import allowance
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.values.sizes import has_long_value

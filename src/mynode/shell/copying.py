@@ -15,8 +15,8 @@ import trio
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import SqlError
+from mynode.client.execute_many import Repetition
 from mynode.client.plain_values import plain_value
-from mynode.client.repetition import Repetition
 from mynode.client.result import Result
 from mynode.client.session import Session
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for

@@ -16,7 +16,7 @@ from mynode.actors.protocol import RAFT_RESERVED, LinkBroken, PeerBatch, RaftMes
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId
-from mynode.base.seldom import Seldom
+from mynode.base.log_throttle import LogThrottle
 
 log = structlog.get_logger(__name__)
 
@@ -58,7 +58,7 @@ class PeerLinkActor:
         self._random = random
         self._displaced = displaced
         self._peer_is_there = trio.Event()
-        self._seldom = Seldom(trio.current_time)
+        self._throttle = LogThrottle(trio.current_time)
         self._idle_stream: PeerStream | None = None
         """The open stream, while the actor waits for messages."""
         self.incarnation: Incarnation = ""
@@ -121,7 +121,7 @@ class PeerLinkActor:
             except WrongIncarnationError:
                 self._displaced.set()
             except NodeRefusedError as error:
-                if (left_out := self._seldom.due("refused")) is not None:
+                if (left_out := self._throttle.due("refused")) is not None:
                     log.warning("peer refuses this node", peer=self._peer, reason=error.message, **left_out)
             except ConnectionFailedError as error:
                 if report_at is None:

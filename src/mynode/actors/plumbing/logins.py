@@ -32,10 +32,10 @@ import trio
 from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.frozen import Frozen
+from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.certificates import user_of
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.base.security.scram import SALT_BYTES, Verifier
-from mynode.base.seldom import Seldom
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, id_of, reached
 
@@ -104,7 +104,7 @@ class Logins:
         self._authentication = authentication
         self._trusts_network = trusts_network
         self._secret = os.urandom(SALT_BYTES) if token is None else token.secret_for(b"salts of unknown users")
-        self._seldom = Seldom()
+        self._throttle = LogThrottle()
         self._checking = trio.CapacityLimiter(1)
         self._has_caught_up = False
 
@@ -187,7 +187,7 @@ class Logins:
 
     async def refusal(self, caller: Caller, user: str) -> InvalidPasswordError:
         """Log a wrong password, and return the error for it after a delay."""
-        if (left_out := self._seldom.due("password")) is not None:
+        if (left_out := self._throttle.due("password")) is not None:
             log.warning("login failed", user=user[:_LOGGED_CHARS], host=caller.host, **left_out)
         await trio.sleep(FAILURE_S)
         hint = _how_to_begin(await self._sessions.roles(fresh=False))

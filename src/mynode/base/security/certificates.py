@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
-from mynode.base.seldom import Seldom
+from mynode.base.log_throttle import LogThrottle
 
 GRPC: Final = "h2"
 HTTP: Final = "http/1.1"
@@ -69,7 +69,7 @@ class Certificates:
         self._cert = cert
         self._key = key
         self._kept: dict[Callable[[], ssl.SSLContext], tuple[object, ssl.SSLContext]] = {}
-        self._seldom = Seldom()
+        self._throttle = LogThrottle()
 
     def for_clients(self) -> ssl.SSLContext:
         """The context for connections to a node. Raises `ConfigError` if the files cannot be used."""
@@ -125,7 +125,7 @@ class Certificates:
         try:
             context = make()
         except ConfigError as error:
-            if (left_out := self._seldom.due("renewal")) is not None:
+            if (left_out := self._throttle.due("renewal")) is not None:
                 log.warning("new certificate not used", reason=error.message, **left_out)
             return kept[1]
         log.info("certificate renewed", file=str(self._cert or self._ca))

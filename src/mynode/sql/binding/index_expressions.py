@@ -8,8 +8,8 @@ from itertools import count
 from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import expression_text, key_text
-from mynode.sql.binding.implied_names import implied_name
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source

@@ -20,7 +20,6 @@ from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.late import large_objects, partitions, policies, routines
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
-from mynode.sql.catalog.asked_privileges import has_any_privilege
 from mynode.sql.catalog.definitions import (
     check_condition_text,
     check_definition,
@@ -29,6 +28,7 @@ from mynode.sql.catalog.definitions import (
     stored_text,
 )
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
+from mynode.sql.catalog.privilege_functions import has_any_privilege
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.tables import system_rows_with
 from mynode.sql.catalog.types import PSEUDO_TYPES, format_type

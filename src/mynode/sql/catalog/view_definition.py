@@ -23,8 +23,8 @@ from mynode.base.sql_errors import UndefinedTableError, UndefinedTypeError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key
 from mynode.relation.schema import View
+from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out
-from mynode.sql.binding.implied_names import implied_name
 from mynode.sql.binding.names import use_of, visible_relation
 from mynode.sql.binding.notes import Notes
 from mynode.sql.functions.formatting import quote_identifier

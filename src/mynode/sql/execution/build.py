@@ -61,11 +61,11 @@ from mynode.sql.execution.output import Returning, long_ordinals, select, select
 from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
-from mynode.sql.execution.shared import shared
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.vectors.choice import chosen_parts, if_large
 from mynode.sql.execution.windows import WindowStep, windowed
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
+from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
 from mynode.sql.optimizer.costs import estimates_of

@@ -28,8 +28,8 @@ from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import check_may_be_replica
 from mynode.sql.catalog.facts import CatalogFacts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
-from mynode.sql.execution.allowance import allowance
 from mynode.sql.execution.deferral import Deferral
+from mynode.sql.execution.work_memory import allowance
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.plan.explain import Measure

@@ -31,7 +31,7 @@ from mynode.sql.binding.late import policies, routines, writable_views
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.parts import PartBinder
+from mynode.sql.binding.partial_assignments import PartBinder
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries

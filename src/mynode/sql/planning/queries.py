@@ -61,9 +61,9 @@ from mynode.sql.planning.locking import (
     with_locks,
 )
 from mynode.sql.planning.recursion import LastRows, in_order, recursion, recursive_terms, refuse_aggregates_of_round
+from mynode.sql.planning.search_cycle import HIDDEN, with_tracks
 from mynode.sql.planning.select_list import Output, Selection, grouped_by, ordered_by, outputs_of
 from mynode.sql.planning.set_operations import set_operation
-from mynode.sql.planning.tracks import HIDDEN, with_tracks
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_query

@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     WindowingError,
 )
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.implied_names import implied_name
+from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.names import resolve_type
 from mynode.sql.binding.notes import note_columns
 from mynode.sql.binding.row_values import all_entries
@@ -23,7 +23,7 @@ from mynode.sql.binding.scope import Scope
 from mynode.sql.binding.subqueries import Pending, operands
 from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey, columns_in
 from mynode.sql.planning.grouping import aggregate_calls
-from mynode.sql.planning.tracks import HIDDEN
+from mynode.sql.planning.search_cycle import HIDDEN
 from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType

@@ -154,7 +154,7 @@ class Merge(Located):
     """`[WITH ...] MERGE INTO table USING source ON condition WHEN ...`.
 
     Attributes:
-        changes: one statement for each WHEN clause. `parser.merging` shows an example.
+        changes: one statement for each WHEN clause. `parser.merge` shows an example.
     """
 
     table: NamedTable

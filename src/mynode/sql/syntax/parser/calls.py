@@ -13,7 +13,7 @@ from mynode.base.sql_errors import SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY
-from mynode.sql.syntax.parser import powers
+from mynode.sql.syntax.parser import precedence
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.literals import parse_string
 from mynode.sql.syntax.parser.names import (
@@ -231,14 +231,14 @@ def _extract(cursor: Cursor) -> _Call:
 
 def _position(cursor: Cursor) -> _Call:
     """`position(part IN text)` is `position(text, part)`."""
-    part = cursor.expression_parser(cursor, powers.RANGE)
+    part = cursor.expression_parser(cursor, precedence.RANGE)
     cursor.expect("IN")
-    return "position", (cursor.expression_parser(cursor, powers.RANGE), part)
+    return "position", (cursor.expression_parser(cursor, precedence.RANGE), part)
 
 
 def _substring(cursor: Cursor) -> _Call:
     """`substring(text [FROM start] [FOR count])` is `substring(text, start, count)`."""
-    text = cursor.expression_parser(cursor, powers.RANGE)
+    text = cursor.expression_parser(cursor, precedence.RANGE)
     if cursor.symbol == "SIMILAR" and cursor.following.symbol != "TO":
         cursor.advance()
         pattern = cursor.expression_parser(cursor)

@@ -1,6 +1,6 @@
 """Parses expressions by precedence climbing (Pratt, "Top Down Operator Precedence", 1973).
 
-Each operator has a binding power (see `powers`). `parse_expression(power)` parses an operand, and then continues as
+Each operator has a binding power (`precedence`). `parse_expression(power)` parses an operand, and then continues as
 long as the next operator binds tighter than `power`. The right operand of an operator is parsed with the power of this
 operator, so it takes only tighter ones. For example, `1 + 2 * 3 - 4`, where `+` and `-` have the power 8 and `*` has 9:
 
@@ -26,7 +26,7 @@ from mynode.base.limits import MAX_NESTING
 from mynode.base.sql_errors import SqlSyntaxError, UndefinedFunctionError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import FUNCTION_ONLY, TABLE_OR_COLUMN_NAMES
-from mynode.sql.syntax.parser import powers
+from mynode.sql.syntax.parser import precedence
 from mynode.sql.syntax.parser.arrays import parse_array, parse_subscripts
 from mynode.sql.syntax.parser.calls import function_call, parse_bare_call, parse_interval, parse_name
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -85,10 +85,10 @@ def parse_expression(cursor: Cursor, power: int = 0, left: ast.Expression | None
         if infix.power == unchainable:
             raise cursor.error(hint="Such operators do not chain. Use AND or parentheses.")
         if height > _LINK_HEIGHT or links.parts:
-            left, height = links.cut(left, height, continues=infix.power >= powers.OTHER)
+            left, height = links.cut(left, height, continues=infix.power >= precedence.OTHER)
             cursor.height = 0
         left = infix.parse(cursor, left)
-        unchainable = infix.power if isinstance(left, _UNCHAINABLE) and infix.power <= powers.RANGE else 0
+        unchainable = infix.power if isinstance(left, _UNCHAINABLE) and infix.power <= precedence.RANGE else 0
         height = max(height, cursor.height) + 1
         if height + cursor.depth > MAX_NESTING:
             raise cursor.too_complex()
@@ -203,7 +203,7 @@ def _rest_of_subquery(cursor: Cursor, left: ast.Query | None = None) -> ast.Quer
 
 def _minus(cursor: Cursor) -> ast.Expression:
     position = cursor.advance().position
-    operand = parse_expression(cursor, powers.SIGN)
+    operand = parse_expression(cursor, precedence.SIGN)
     match operand:
         case ast.IntegerLiteral(value=value):
             return integer_literal(str(-value), position)
@@ -218,20 +218,20 @@ def _minus(cursor: Cursor) -> ast.Expression:
 
 def _plus(cursor: Cursor) -> ast.Expression:
     position = cursor.advance().position
-    return ast.Unary(ast.UnaryOperator.PLUS, parse_expression(cursor, powers.SIGN), position)
+    return ast.Unary(ast.UnaryOperator.PLUS, parse_expression(cursor, precedence.SIGN), position)
 
 
 def _prefixed(operator: ast.UnaryOperator) -> _Prefix:
     def parse(cursor: Cursor) -> ast.Expression:
         position = cursor.advance().position
-        return ast.Unary(operator, parse_expression(cursor, powers.OTHER), position)
+        return ast.Unary(operator, parse_expression(cursor, precedence.OTHER), position)
 
     return parse
 
 
 def _not(cursor: Cursor) -> ast.Expression:
     position = cursor.advance().position
-    return ast.Unary(ast.UnaryOperator.NOT, parse_expression(cursor, powers.NOT), position)
+    return ast.Unary(ast.UnaryOperator.NOT, parse_expression(cursor, precedence.NOT), position)
 
 
 def _case(cursor: Cursor) -> ast.Expression:
@@ -369,7 +369,7 @@ def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     operator = ast.BinaryOperator(symbol)
     if cursor.symbol in _QUANTIFIERS:
         return _quantified(cursor, operator, left, position)
-    return ast.Binary(operator, left, parse_expression(cursor, powers.OTHER), position)
+    return ast.Binary(operator, left, parse_expression(cursor, precedence.OTHER), position)
 
 
 _BINARY_SYMBOLS: Final = frozenset(operator.value for operator in ast.BinaryOperator)
@@ -385,7 +385,7 @@ def _has_key(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     operator = ast.BinaryOperator.HAS_KEY
     if cursor.symbol in ("|", "&") and cursor.token.position == token.position + 1:
         operator = ast.BinaryOperator(f"?{cursor.advance().symbol}")
-    return ast.Binary(operator, left, parse_expression(cursor, powers.OTHER), token.position)
+    return ast.Binary(operator, left, parse_expression(cursor, precedence.OTHER), token.position)
 
 
 def _like_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
@@ -397,7 +397,7 @@ def _like_by_symbol(cursor: Cursor, left: ast.Expression, symbol: str, position:
     if cursor.symbol in _QUANTIFIERS:
         return _quantified(cursor, ast.BinaryOperator(symbol), left, position)
     case_insensitive, negated = _LIKES[symbol]
-    return ast.Like(left, parse_expression(cursor, powers.OTHER), None, case_insensitive, negated, position)
+    return ast.Like(left, parse_expression(cursor, precedence.OTHER), None, case_insensitive, negated, position)
 
 
 _QUANTIFIERS: Final = {"ALL": ast.Quantifier.ALL, "ANY": ast.Quantifier.ANY, "SOME": ast.Quantifier.ANY}
@@ -439,7 +439,7 @@ def _is(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     if cursor.symbol in _TRUTHS:
         return ast.IsTruth(left, _TRUTHS[cursor.advance().symbol], negated, position)
     if cursor.accept_words("DISTINCT", "FROM"):
-        return ast.IsDistinct(left, parse_expression(cursor, powers.IS), negated, position)
+        return ast.IsDistinct(left, parse_expression(cursor, precedence.IS), negated, position)
     raise cursor.error(*_TRUTHS)
 
 
@@ -465,9 +465,9 @@ def _between(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     symmetric = cursor.accept("SYMMETRIC")
     if not symmetric:
         cursor.accept("ASYMMETRIC")
-    low = parse_expression(cursor, powers.RANGE)
+    low = parse_expression(cursor, precedence.RANGE)
     cursor.expect("AND")
-    high = parse_expression(cursor, powers.RANGE)
+    high = parse_expression(cursor, precedence.RANGE)
     return ast.Between(left, low, high, negated, symmetric, position)
 
 
@@ -490,16 +490,16 @@ def _like(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     negated, position = _take_range_words(cursor)
     if cursor.symbol in _QUANTIFIERS:
         return _like_by_symbol(cursor, left, f"{'!' * negated}~~{'*' * case_insensitive}", position)
-    pattern = parse_expression(cursor, powers.RANGE)
-    escape = parse_expression(cursor, powers.RANGE) if cursor.accept("ESCAPE") else None
+    pattern = parse_expression(cursor, precedence.RANGE)
+    escape = parse_expression(cursor, precedence.RANGE) if cursor.accept("ESCAPE") else None
     return ast.Like(left, pattern, escape, case_insensitive, negated, position)
 
 
 def _similar(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     negated, position = _take_range_words(cursor)
     cursor.expect("TO")
-    pattern = parse_expression(cursor, powers.RANGE)
-    escape = parse_expression(cursor, powers.RANGE) if cursor.accept("ESCAPE") else None
+    pattern = parse_expression(cursor, precedence.RANGE)
+    escape = parse_expression(cursor, precedence.RANGE) if cursor.accept("ESCAPE") else None
     return ast.SimilarTo(left, pattern, escape, negated, position)
 
 
@@ -513,13 +513,13 @@ def _at_time_zone(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     position = cursor.advance().position
     cursor.expect("TIME")
     cursor.expect("ZONE")
-    return function_call("timezone", (parse_expression(cursor, powers.AT), left), position)
+    return function_call("timezone", (parse_expression(cursor, precedence.AT), left), position)
 
 
 def _overlaps(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     """`(start, end) OVERLAPS (start, end)` calls `overlaps` with the four times."""
     position = cursor.advance().position
-    right = parse_expression(cursor, powers.RANGE)
+    right = parse_expression(cursor, precedence.RANGE)
     times: list[ast.Expression] = []
     for side, row in (("left", left), ("right", right)):
         if not isinstance(row, ast.RowValue) or len(row.entries) != 2:
@@ -541,32 +541,32 @@ _UNCHAINABLE: Final = (ast.Binary, ast.IsDistinct, ast.Between, ast.Like, ast.Si
 """Operators that end with an operand. Up to the power RANGE they do not chain: `a < b < c` is an error."""
 
 _NEGATABLE: Final[dict[str, _Infix]] = {
-    "BETWEEN": _Infix(powers.RANGE, _between),
-    "IN": _Infix(powers.RANGE, _in),
-    "LIKE": _Infix(powers.RANGE, _like),
-    "ILIKE": _Infix(powers.RANGE, _like),
-    "SIMILAR": _Infix(powers.RANGE, _similar),
+    "BETWEEN": _Infix(precedence.RANGE, _between),
+    "IN": _Infix(precedence.RANGE, _in),
+    "LIKE": _Infix(precedence.RANGE, _like),
+    "ILIKE": _Infix(precedence.RANGE, _like),
+    "SIMILAR": _Infix(precedence.RANGE, _similar),
 }
 
-_AT_TIME_ZONE: Final = _Infix(powers.AT, _at_time_zone)
-_NAMED_OPERATOR: Final = _Infix(powers.OTHER, _named_operator)
+_AT_TIME_ZONE: Final = _Infix(precedence.AT, _at_time_zone)
+_NAMED_OPERATOR: Final = _Infix(precedence.OTHER, _named_operator)
 
 _INFIXES: Final[dict[str, _Infix]] = {
-    "OR": _logical(ast.LogicalOperator.OR, powers.OR),
-    "AND": _logical(ast.LogicalOperator.AND, powers.AND),
-    "IS": _Infix(powers.IS, _is),
-    "ISNULL": _Infix(powers.IS, _is_null),
-    "NOTNULL": _Infix(powers.IS, _is_null),
+    "OR": _logical(ast.LogicalOperator.OR, precedence.OR),
+    "AND": _logical(ast.LogicalOperator.AND, precedence.AND),
+    "IS": _Infix(precedence.IS, _is),
+    "ISNULL": _Infix(precedence.IS, _is_null),
+    "NOTNULL": _Infix(precedence.IS, _is_null),
     **_NEGATABLE,
-    "OVERLAPS": _Infix(powers.RANGE, _overlaps),
-    "=": _binary(ast.BinaryOperator.EQUAL, powers.COMPARISON),
-    "<>": _binary(ast.BinaryOperator.NOT_EQUAL, powers.COMPARISON),
-    "<": _binary(ast.BinaryOperator.LESS, powers.COMPARISON),
-    "<=": _binary(ast.BinaryOperator.LESS_OR_EQUAL, powers.COMPARISON),
-    ">": _binary(ast.BinaryOperator.GREATER, powers.COMPARISON),
-    ">=": _binary(ast.BinaryOperator.GREATER_OR_EQUAL, powers.COMPARISON),
+    "OVERLAPS": _Infix(precedence.RANGE, _overlaps),
+    "=": _binary(ast.BinaryOperator.EQUAL, precedence.COMPARISON),
+    "<>": _binary(ast.BinaryOperator.NOT_EQUAL, precedence.COMPARISON),
+    "<": _binary(ast.BinaryOperator.LESS, precedence.COMPARISON),
+    "<=": _binary(ast.BinaryOperator.LESS_OR_EQUAL, precedence.COMPARISON),
+    ">": _binary(ast.BinaryOperator.GREATER, precedence.COMPARISON),
+    ">=": _binary(ast.BinaryOperator.GREATER_OR_EQUAL, precedence.COMPARISON),
     **{
-        operator.value: _binary(operator, powers.OTHER)
+        operator.value: _binary(operator, precedence.OTHER)
         for operator in (
             ast.BinaryOperator.CONCATENATE,
             ast.BinaryOperator.BIT_AND,
@@ -606,15 +606,15 @@ _INFIXES: Final[dict[str, _Infix]] = {
             ast.BinaryOperator.WITH_FIELDS,
         )
     },
-    PARAMETER: _Infix(powers.OTHER, _has_key),
-    **dict.fromkeys(_LIKES, _Infix(powers.OTHER, _like_operator)),
-    "+": _binary(ast.BinaryOperator.ADD, powers.ADDITIVE),
-    "-": _binary(ast.BinaryOperator.SUBTRACT, powers.ADDITIVE),
-    "*": _binary(ast.BinaryOperator.MULTIPLY, powers.MULTIPLICATIVE),
-    "/": _binary(ast.BinaryOperator.DIVIDE, powers.MULTIPLICATIVE),
-    "%": _binary(ast.BinaryOperator.MODULO, powers.MULTIPLICATIVE),
-    "^": _binary(ast.BinaryOperator.POWER, powers.POWER),
-    "COLLATE": _Infix(powers.COLLATE, _collate),
-    "[": _Infix(powers.SUBSCRIPT, _subscript),
-    "::": _Infix(powers.CAST, _typecast),
+    PARAMETER: _Infix(precedence.OTHER, _has_key),
+    **dict.fromkeys(_LIKES, _Infix(precedence.OTHER, _like_operator)),
+    "+": _binary(ast.BinaryOperator.ADD, precedence.ADDITIVE),
+    "-": _binary(ast.BinaryOperator.SUBTRACT, precedence.ADDITIVE),
+    "*": _binary(ast.BinaryOperator.MULTIPLY, precedence.MULTIPLICATIVE),
+    "/": _binary(ast.BinaryOperator.DIVIDE, precedence.MULTIPLICATIVE),
+    "%": _binary(ast.BinaryOperator.MODULO, precedence.MULTIPLICATIVE),
+    "^": _binary(ast.BinaryOperator.POWER, precedence.POWER),
+    "COLLATE": _Infix(precedence.COLLATE, _collate),
+    "[": _Infix(precedence.SUBSCRIPT, _subscript),
+    "::": _Infix(precedence.CAST, _typecast),
 }

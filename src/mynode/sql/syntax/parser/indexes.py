@@ -6,7 +6,7 @@ from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedObjectError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import powers
+from mynode.sql.syntax.parser import precedence
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.names import (
@@ -128,7 +128,7 @@ def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:
         cursor.expect(")")
     elif cursor.following.symbol == "(":
         with cursor.without_parameters():
-            call = parse_expression(cursor, powers.CAST)
+            call = parse_expression(cursor, precedence.CAST)
         value = ast.StoredExpression(call, cursor.text_since(start))
     else:
         value = parse_column(cursor)

@@ -17,8 +17,8 @@ from mynode.sql.syntax.parser.grouping import parse_group_by
 from mynode.sql.syntax.parser.locking import parse_locking
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
 from mynode.sql.syntax.parser.order import parse_order_by
+from mynode.sql.syntax.parser.search_cycle import parse_cycle, parse_search
 from mynode.sql.syntax.parser.sources import parse_sources
-from mynode.sql.syntax.parser.tracks import parse_cycle, parse_search
 from mynode.sql.syntax.parser.windows import parse_named_windows
 from mynode.sql.syntax.tokens import END, IDENTIFIER
 

@@ -13,17 +13,17 @@ from mynode.sql.syntax.parser.copying import parse_copy
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.cursors import parse_close, parse_declare, parse_fetch
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
+from mynode.sql.syntax.parser.discard import parse_discard
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
 from mynode.sql.syntax.parser.explain_options import parse_explain_options
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
 from mynode.sql.syntax.parser.maintenance import parse_comment, parse_maintenance, parse_reindex
-from mynode.sql.syntax.parser.merging import parse_merge
+from mynode.sql.syntax.parser.merge import parse_merge
 from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
 from mynode.sql.syntax.parser.refused import refuse
-from mynode.sql.syntax.parser.resets import parse_discard
 from mynode.sql.syntax.parser.roles import parse_grant, parse_reassign
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
 from mynode.sql.syntax.tokens import END, STRING

@@ -9,7 +9,7 @@ import pytest
 from mynode.base.errors import OutcomeUnknownError
 from mynode.base.limits import MAX_APPEND_BYTES
 from mynode.base.sql_errors import DatatypeMismatchError, NotRepeatableError, UniqueViolationError
-from mynode.client.repetition import ROWS_PER_REQUEST, Repetition
+from mynode.client.execute_many import ROWS_PER_REQUEST, Repetition
 from mynode.client.result import Result
 from mynode.session.api import ColumnInfo
 

@@ -10,10 +10,10 @@ INTERVAL_S: Final = 10.0
 MAX_KINDS: Final = 256
 
 
-class Seldom:
+class LogThrottle:
     """Allows the first log line of each kind, then one per `INTERVAL_S`.
 
-        if (left_out := self._seldom.due(type(error))) is not None:
+        if (left_out := self._throttle.due(type(error))) is not None:
             log.warning("call refused", reason=error.message, **left_out)
 
     A kind must come from the program, not from remote input, so that there are few. After `MAX_KINDS`, all are
