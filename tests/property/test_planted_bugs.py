@@ -98,15 +98,15 @@ BUGS = {
             "reads of keys are left out of validation",
             mynode.machine.machine,
             "conflict",
-            "in reads.keys",
-            "in ()",
+            "newer(reads.keys,",
+            "newer((),",
         ),
         Bug("a retry is applied twice", Machine, "_apply_once", "if earlier is not None", "if False"),
         Bug(
             "outcomes of a batch are not kept",
             Machine,
             "_apply_batch",
-            "self._outcomes.store(editor, request.session, request.sequence, version, request.result)",
+            "self._outcomes.store_all(editor, command.requests, version)",
             "pass",
         ),
         Bug(

@@ -245,8 +245,7 @@ class Machine:
         failure = yield from self._validate_and_write(editor, version, command)
         if failure is not None:
             return failure
-        for request in command.requests:
-            self._outcomes.store(editor, request.session, request.sequence, version, request.result)
+        self._outcomes.store_all(editor, command.requests, version)
         return Committed(version, b"", replayed=False)
 
     def _validate_and_write(

@@ -12,6 +12,7 @@ The table is part of the tree, in keyspace `MACHINE`:
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Sequence
 from typing import Final, TypeAlias
 
 from msgspec import msgpack
@@ -21,14 +22,18 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
 from mynode.base.invariant import invariant
 from mynode.base.remote_errors import error_from_wire
+from mynode.machine.commands import Request
 from mynode.mvcc import keyspace
 from mynode.mvcc.view import ReadView
-from mynode.storage.nodes import Record
+from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
 HORIZON_KEY: Final = keyspace.MACHINE + b"\x01"
 _SESSIONS: Final = keyspace.MACHINE + b"\x02"
 _SESSIONS_END: Final = keyspace.MACHINE + b"\x03"
+_FEW: Final = 4
+_SHORT: Final = LONG_VALUE_BYTES - 16
+"""With a result of this length, a record still stays in its leaf."""
 
 
 class Committed(Frozen):
@@ -171,6 +176,23 @@ class OutcomeTable:
         last_used.move_to_end(session)
         if len(last_used) > self._capacity:
             self._evict(editor, version)
+
+    def store_all(self, editor: TreeEditor, requests: Sequence[Request], version: Version) -> None:
+        """Like `store` for each request of a batch. They are sorted by session, so most share their way to a leaf."""
+        last_used, sequences = self._last_used, self._sequences
+        if len(requests) < _FEW or any(each.session not in last_used or len(each.result) > _SHORT for each in requests):
+            for request in requests:
+                self.store(editor, request.session, request.sequence, version, request.result)
+            return
+        keys: list[bytes] = []
+        records: list[Record] = []
+        for request in requests:
+            session = request.session
+            keys.append(_SESSIONS + session)
+            records.append((version, msgpack.encode([request.sequence, request.result])))
+            last_used[session], sequences[session] = version, request.sequence
+            last_used.move_to_end(session)
+        editor.merge(keys, records, lambda *_: None)
 
     def _evict(self, editor: TreeEditor, version: Version) -> None:
         while len(self._last_used) > self._capacity:

@@ -27,7 +27,7 @@ Invariants:
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import repeat
 from typing import Final
 
@@ -185,6 +185,10 @@ class OverlaidTree(Tree):
             if (found := overlay.find(self._plain, key)) is not None:
                 return found
         return record
+
+    def newer(self, keys: Iterable[bytes], version: Version) -> Iterator[bytes]:
+        """See `TreeReader.newer`."""
+        return (key for key in keys if (record := self.get(key, False)) is not None and record[0] > version)
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:
         """See `TreeReader.newest_in`."""

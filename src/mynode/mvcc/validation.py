@@ -29,14 +29,10 @@ def conflict(tree: TreeReader, view_version: Version, reads: ReadSet) -> bytes |
 
     `tree` may be an editor in the middle of a batch of entries; validation then sees what the batch wrote so far.
     """
-    get = tree.get
-    for key in reads.keys:
-        record = get(key, False)
-        if record is not None and record[0] > view_version:
-            return key
-    for key in reads.present:
-        record = get(key, False)
-        if record is not None and record[0] > view_version and record[1] is None:
+    for key in tree.newer(reads.keys, view_version):
+        return key
+    for key in tree.newer(reads.present, view_version) if reads.present else ():
+        if (record := tree.get(key, False)) is not None and record[1] is None:
             return key
     for low, high in reads.ranges:
         if tree.newest_exceeds(low, high, view_version):

@@ -101,6 +101,22 @@ class TreeReader:
             return record
         return None
 
+    def newer(self, keys: Iterable[bytes], version: Version) -> Iterator[bytes]:
+        """Those of the keys whose record is newer than `version`. Looks into no subtree whose newest mark is older."""
+        root = self.root
+        if root.newest_version() <= version:
+            return
+        for key in keys:
+            node: Node | Ref = root
+            while isinstance(node, Inner):
+                slot = bisect_right(node.separators, key)
+                if node.newest[slot] <= version:
+                    break
+                node = node.children[slot]
+            else:
+                if (record := self.get(key, False)) is not None and record[0] > version:
+                    yield key
+
     def first_key(self, low: bytes) -> bytes | None:
         """The first key >= `low`, which may be that of a tombstone; None if there is none."""
         node = self.root
