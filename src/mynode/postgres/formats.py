@@ -25,7 +25,7 @@ from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
-from mynode.values.text import format_text, formatter, late_types, parse_text, text_parser
+from mynode.values.text import SURE_CHARS, format_text, formatter, late_types, parse_text, text_parser
 from mynode.values.types import (
     BIT,
     BOOLEAN,
@@ -245,7 +245,19 @@ def text_of(value: Value) -> bytes:
     return format_text(value).encode()
 
 
+class Padded(Frozen):
+    """The encoder for CHAR(n)."""
+
+    width: int
+
+    def __call__(self, value: str) -> bytes:
+        """The text format."""
+        return value.ljust(self.width).encode()
+
+
 def _text_encoder(type_: SqlType) -> Encode:
+    if type_.base is BPCHAR and type_.modifiers:
+        return Padded(type_.modifiers[0])
     write = formatter(type_)
     return text_of if write is format_text else lambda value: write(value).encode()
 
@@ -320,6 +332,8 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     if type_.base in _AS_THEY_ARE or range_within(type_):
         return _decode_text
     parse = text_parser(type_.base)
+    if (most := SURE_CHARS.get(type_.base)) is not None:
+        return lambda data: int(data) if len(data) <= most and data.isdigit() else parse(_decode_text(data))
     return lambda data: parse(_decode_text(data))
 
 

@@ -15,7 +15,7 @@ from operator import add, countOf
 from struct import Struct
 from typing import Any, Final
 
-from mynode.postgres.formats import Encode, text_of
+from mynode.postgres.formats import Encode, Padded, text_of
 from mynode.session.api import Row
 
 _FEW_ROWS: Final = 8
@@ -99,6 +99,8 @@ def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:
 def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
     """Like `column_texts`; None unless all values are of the same simple kind, and in the text format."""
     kind = type(values[0])
+    if type(encode) is Padded and countOf(map(type, values), str) == len(values) and "".join(values).isascii():
+        return list(map(str.ljust, values, repeat(encode.width)))
     if encode is not text_of or kind not in _PLAIN or countOf(map(type, values), kind) != len(values):
         return None
     if kind is str:

@@ -106,12 +106,12 @@ _SHORTEST_OUT_OF_RANGE: Final = 400
 _SPACES: Final = " \t\n\r\f\v"
 _MAX_INTEGER_DIGITS: Final = 4_000
 """Python refuses to convert longer digit strings. None of them fits 64 bits, unless it begins with zeros."""
-_SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
+SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 """A number with so many digits fits the type."""
 _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
 _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Value]]]] = {
-    **{type_: (f"-?[0-9]{{1,{digits}}}+", int) for type_, digits in _SURE_CHARS.items()},
+    **{type_: (f"-?[0-9]{{1,{digits}}}+", int) for type_, digits in SURE_CHARS.items()},
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FIXED_POINT, float),
     DATE: (_DAY, date.fromisoformat),
@@ -178,7 +178,7 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
 
 def text_parser(target: SqlType) -> Callable[[str], Value]:
     """`parse_text` for one type. This is faster for integers."""
-    most = _SURE_CHARS.get(target)
+    most = SURE_CHARS.get(target)
     if most is None:
         return lambda text: parse_text(text, target)
 

@@ -112,7 +112,7 @@ class ColumnStatistics:
         """The share of rows with low <= `encode_value(value)` < high."""
         if low >= high:
             return 0.0
-        common = sum(share for key, share in self._shares.items() if low <= key < high)
+        common = sum([share for key, share in self._shares.items() if low <= key < high])
         if not self._bounds:
             return common + self.other_share / 2
         covered = self._part_below(high) - self._part_below(low)
@@ -126,9 +126,10 @@ class ColumnStatistics:
         after = bisect_right(bounds, key)
         if after in (0, len(bounds)):
             return float(after > 0)
-        keys = bounds[after - 1], key, bounds[after]
-        start = next((at for at, (a, b) in enumerate(zip(keys[0], keys[2], strict=False)) if a != b), len(keys[0]))
-        low, middle, high = (int.from_bytes(each[start : start + 8].ljust(8, b"\0")) for each in keys)
+        width = max(len(bounds[after - 1]), len(bounds[after])) + 8
+        low, middle, high = [
+            int.from_bytes(each[:width].ljust(width, b"\0")) for each in (bounds[after - 1], key, bounds[after])
+        ]
         return (after - 1 + (middle - low) / max(high - low, 1)) / (len(bounds) - 1)
 
 

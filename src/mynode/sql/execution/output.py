@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import chain
+from operator import itemgetter, methodcaller
+from typing import Final
 
 from mynode.base.limits import BYTES_PER_BATCH, MAX_RESULT_ROW_BYTES, MAX_ROW_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import with_pauses
@@ -22,6 +24,8 @@ from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes, value_bytes
 from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType
+
+_size_of: Final = methodcaller("__sizeof__")
 
 
 def long_ordinals(columns: Sequence[PlanColumn]) -> list[int]:
@@ -43,17 +47,18 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
     """
 
     def run(context: ExecutionContext) -> Execution:
-        count = 0
+        count = size = 0
         waiting: list[Row] = []
         for batch in source(context):
-            waiting = waiting + batch if waiting else batch
-            if len(waiting) >= ROWS_PER_BATCH or _size(waiting, long) >= BYTES_PER_BATCH:
+            waiting, size = waiting + batch if waiting else batch, size + _size(batch, long)
+            if len(waiting) >= ROWS_PER_BATCH or size >= BYTES_PER_BATCH:
                 count += len(waiting)
-                yield from _sized(waiting, long)
-                waiting = []
+                fits = len(waiting) <= ROWS_PER_BATCH and size < BYTES_PER_BATCH
+                yield from (waiting,) if fits else _sized(waiting, long)
+                waiting, size = [], 0
         if waiting:
             count += len(waiting)
-            yield from _sized(waiting, long)
+            yield waiting
         return Completion(f"{tag} {count}" if tag == "SELECT" else tag, count)
 
     return run
@@ -150,5 +155,8 @@ def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
 
 
 def _size(rows: list[Row], long: list[int]) -> int:
-    values = [row[ordinal] for ordinal in long for row in rows]
-    return sum([value_bytes(value) if type(value) is tuple else value.__sizeof__() for value in values])
+    size = 0
+    for ordinal in long:
+        values = list(map(itemgetter(ordinal), rows))
+        size += sum(map(value_bytes if tuple in map(type, values) else _size_of, values))
+    return size

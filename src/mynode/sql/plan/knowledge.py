@@ -7,7 +7,7 @@ and is never checked.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -39,19 +39,17 @@ class ValueTest(Frozen):
     def share(self, values: Sequence[Value]) -> float:
         """The share of rows that pass, if the expressions have these values."""
         is_equality = self.operators[0] == "="
-        if any(value_bytes(value) > LONGEST_BYTES for value in with_pauses(values)):
+        if max(map(value_bytes, values if len(values) <= 2 else with_pauses(values)), default=0) > LONGEST_BYTES:
             return min(1.0, len(values) * self.column.average_share) if is_equality else _BEYOND_LONG_VALUE
         if is_equality:
-            return min(1.0, sum(map(self.column.share_of, with_pauses(values))))
-        if any(value is None for value in values):
-            return 0.0
-        low = max(self._limits(values, ">", ">="), default=b"")
-        return self.column.share_between(low, min(self._limits(values, "<=", "<"), default=ABOVE))
-
-    def _limits(self, values: Sequence[Value], after: str, before: str) -> Iterator[bytes]:
+            return min(1.0, sum(map(self.column.share_of, values if len(values) <= 2 else with_pauses(values))))
+        low, high = b"", ABOVE
         for operator, value in zip(self.operators, values, strict=True):
-            if operator in (after, before):
-                yield encode_value(value) + (ABOVE if operator == after else b"")
+            if value is None:
+                return 0.0
+            limit = encode_value(value) + (ABOVE if operator in (">", "<=") else b"")
+            low, high = (max(low, limit), high) if operator[0] == ">" else (low, min(high, limit))
+        return self.column.share_between(low, high)
 
 
 class Knowledge:
