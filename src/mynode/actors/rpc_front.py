@@ -20,6 +20,7 @@ from typing import Final, Protocol, TypeAlias, assert_never
 
 import structlog
 import trio
+from msgspec import Struct
 from trio_util import AsyncValue
 
 from mynode.actors.plumbing.connection import Connection, FrontConnection
@@ -112,8 +113,7 @@ class _Slot:
 _NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
 
 
-@dataclass(slots=True, eq=False)
-class ShortStatement:
+class ShortStatement(Struct, eq=False):
     """A short statement that has begun."""
 
     slot: _Slot
@@ -170,6 +170,8 @@ class RpcFrontActor:
         self._diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
         """Replies that leave together."""
         self._now: Callable[[], float] = trio.current_time
+        self._time = 0.0
+        """When the last statement ended or the work began, which is when the next statement begins."""
         self._count = 0
         self._idle = trio.Event()
         self._draining = False
@@ -332,7 +334,7 @@ class RpcFrontActor:
                         statement.session.took_view(now)
                     self._continue(statement, answer)
         if self._startable:
-            startable, self._startable = self._startable, []
+            startable, self._startable, self._time = self._startable, [], self._now()
             refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
             for slot in startable:
                 if is_busy():
@@ -343,6 +345,7 @@ class RpcFrontActor:
     async def _pause(self) -> None:
         self._send_diverted()
         await trio.lowlevel.checkpoint()
+        self._time = self._now()
 
     def _send_diverted(self) -> None:
         while self._diverted:
@@ -462,7 +465,7 @@ class RpcFrontActor:
 
     def _start(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
         slot.newest = request.sequence
-        session.begin(self._now())
+        session.begin(self._time)
         is_unwanted = request.sequence in slot.unwanted
         counts = None if is_unwanted or slot.connection.overflow else session.session.if_short(request)
         if counts is None:
@@ -473,8 +476,8 @@ class RpcFrontActor:
         steps = session.session.run_short(request, counts)
         statement = slot.short = ShortStatement(slot, session, request, counts, steps)
         self._continue(statement, None)
-        if slot.short is statement:
-            self._wake_by(slot, session.deadline(request))
+        if slot.short is statement and (deadline := session.deadline(request)) < slot.alarm:
+            self._wake_by(slot, deadline)
 
     def _hand_over(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
         slot.session, slot.alone = None, Interruption()
@@ -494,7 +497,8 @@ class RpcFrontActor:
             log.error("internal error", sql=statement.counts.text, exception=without_message(error))
         else:
             session.effect = effect
-            session.send_releases()
+            if session.locks.releases:
+                session.send_releases()
             self._waits.begin(statement, effect)
             return
         slot.short = None
@@ -502,7 +506,8 @@ class RpcFrontActor:
             self._hand_over(slot, session, statement.request)
             return
         session.note_end(reply)
-        session.end(self._now(), statement.counts)
+        self._time = self._now()
+        session.end(self._time, statement.counts)
         connection = slot.connection
         if connection.diversion is None:
             connection.post(reply)

@@ -5,10 +5,12 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence, Set
-from dataclasses import dataclass, field
 from itertools import chain, groupby, islice, pairwise
 from operator import itemgetter
 from typing import Final, TypeAlias
+
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS, MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due
@@ -20,10 +22,11 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
 _PART_ITEMS: Final = 256
+_SMALL_BYTES: Final = 200
+"""Most sets stay this small, and so need no look at the bounds."""
 
 
-@dataclass(slots=True)
-class ReadSet:
+class ReadSet(Struct, eq=False):
     """Keys and ranges, bounded by `limits.MAX_READ_SET_ITEMS` and `limits.MAX_READ_SET_BYTES`.
 
     When a bound is reached, neighbours are joined into ranges: the keys 10, 11 and 95 become the ranges 10 to 11 and 95
@@ -40,19 +43,27 @@ class ReadSet:
     Invariant: everything ever added is covered.
     """
 
-    keys: dict[bytes, None] = field(default_factory=dict)
-    ranges: list[KeyRange] = field(default_factory=list)
-    present: dict[bytes, None] = field(default_factory=dict)
-    is_exact: bool = field(default=False, repr=False, compare=False)
-    whole: Set[bytes] = field(default=frozenset(), init=False, repr=False, compare=False)
-    _is_coarse: bool = field(default=False, init=False, repr=False, compare=False)
-    _size_bytes: int = field(default=0, init=False, repr=False, compare=False)
+    keys: dict[bytes, None] = {}
+    ranges: list[KeyRange] = []
+    present: dict[bytes, None] = {}
+    is_exact: bool = False
+    whole: Set[bytes] = frozenset()
+    _is_coarse: bool = False
+    _size_bytes: int = 0
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ReadSet) and astuple(self)[:3] == astuple(other)[:3]
+
+    def __hash__(self) -> int:
+        raise TypeError("a read set can change")
 
     def add_key(self, key: bytes) -> None:
         """Record that the transaction has read `key`, whether or not it has a value."""
         if key not in self.keys:
             self.keys[key] = None
-            self._grow(len(key))
+            self._size_bytes += len(key) + _ITEM_OVERHEAD_BYTES
+            if self._size_bytes > _SMALL_BYTES:
+                self._bound()
 
     def add_keys(self, keys: Sequence[bytes]) -> None:
         """Like `add_key` for these keys of one table. Once the set is coarse, their range stands for them."""
@@ -140,6 +151,10 @@ class ReadSet:
 
     def _grow(self, added_bytes: int) -> None:
         self._size_bytes += added_bytes + _ITEM_OVERHEAD_BYTES
+        if self._size_bytes > _SMALL_BYTES:
+            self._bound()
+
+    def _bound(self) -> None:
         items = len(self.keys) + len(self.ranges) + len(self.present)
         if not self.is_exact:
             if items > MAX_READ_SET_ITEMS or self._size_bytes > MAX_READ_SET_BYTES:

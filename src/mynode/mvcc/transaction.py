@@ -161,6 +161,13 @@ class Transaction:
         may_exist = view.tree.newest_exceeds(min(keys), max(keys) + b"\0", 0)
         return not may_exist or all(view.get(key) is None for key in with_pauses(keys))
 
+    def rely_on(self, keys: Sequence[bytes]) -> None:
+        """Record reads of keys whose values the caller knows already."""
+        reads = self._reads
+        for key in keys:
+            if key not in reads.keys and key not in self.writes.values:
+                reads.add_key(key)
+
     def exists(self, key: bytes) -> bool:
         """Whether `key` has a value. If so, deleting the key conflicts with this transaction, but updating it does
         not. If not, the read counts as a search.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import chain, filterfalse, repeat
 from typing import Final, TypeAlias
 
@@ -263,20 +263,24 @@ class WriteSet:
             if not self.spill.runs:
                 self.spill, self._spilled = None, (0, 0)
 
-    def release(self, savepoint: int) -> None:
-        """Forget the savepoint and those inside it; the writes stay."""
+    def release(self, savepoint: int) -> Collection[bytes]:
+        """Forget the savepoint and those inside it; the writes stay.
+
+        Returns the keys in memory that were written while it was the innermost one.
+        """
         released = self._undo[savepoint:]
         del self._undo[savepoint:]
         if self.spill is not None:
             self.spill.release(savepoint)
         if not self._undo:
             self._undo_bytes = 0
-            return
-        outer = self._undo[-1]
-        for undo in released:
-            for key, before in undo.items():
-                if outer.setdefault(key, before) is not before:
-                    self._undo_bytes -= _length(before)
+        else:
+            outer = self._undo[-1]
+            for undo in released:
+                for key, before in undo.items():
+                    if outer.setdefault(key, before) is not before:
+                        self._undo_bytes -= _length(before)
+        return released[0] if released else ()
 
     def _restore(self, key: bytes, before: _Before) -> None:
         self._size_bytes += _length(before) - len(self.values[key] or b"")

@@ -15,8 +15,7 @@ statement gets an outcome even if it fails or writes nothing, because what it re
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection
 from datetime import datetime
 from itertools import islice
 from random import Random
@@ -26,6 +25,7 @@ import msgpack
 import structlog
 
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId
 from mynode.base.invariant import without_message
 from mynode.base.limits import (
@@ -49,7 +49,7 @@ from mynode.relation.databases import find_database
 from mynode.session.api import StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
-from mynode.session.short import NeedsSessionError, Shared, Shortcut, ShortPlan
+from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
@@ -62,8 +62,7 @@ _MOST: Final = 2**63 - 1
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
 
 
-@dataclass(slots=True)
-class Member:
+class Member(Frozen):
     """A job in a batch.
 
     Attributes:
@@ -72,9 +71,9 @@ class Member:
     """
 
     request: Request
-    written: list[bytes]
-    present: list[bytes]
-    numbers: dict[int, int] = field(default_factory=dict)
+    written: Collection[bytes]
+    present: Collection[bytes]
+    numbers: dict[int, int]
 
 
 class Batches:
@@ -101,6 +100,9 @@ class Batches:
 class Batch:
     """The jobs that have run on one view.
 
+    Attributes:
+        is_full: whether no other job should join.
+
     Invariant: a job that does not become a member leaves nothing behind, except in the read set.
     """
 
@@ -115,21 +117,14 @@ class Batch:
         self._shortcut = shortcut
         self._engine = engine
         self._data_of = data_of
-        self._transaction = transaction
+        self._transaction, self._reads = transaction, transaction.reads
         self._now = now
-        self._known: set[ShortPlan] = set()
         self._members: dict[SessionId, Member] = {}
         self._result_bytes = 0
-
-    @property
-    def is_full(self) -> bool:
-        """Whether no other job should join."""
-        transaction = self._transaction
-        return (
-            len(self._members) >= BATCH_JOBS
-            or transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
-            or len(transaction.reads) >= BATCH_READS
-        )
+        self._context = b""
+        self._data: SessionData | None = None
+        """That of the last statement's context, which the next one often shares."""
+        self.is_full = False
 
     @property
     def has_writes(self) -> bool:
@@ -193,7 +188,7 @@ class Batch:
         for key, value in own.writes:
             shared.writes.put(key, value)
         request = Request(own.session, own.sequence, own.floor, own.result)
-        return self._join(Member(request, [key for key, _ in own.writes], list(own.reads.present)))
+        return self._join(Member(request, [key for key, _ in own.writes], own.reads.present, {}))
 
     def _statement(self, job: BatchedStatement) -> Member | BatchAnswer | None:
         if job.session in self._members:
@@ -201,18 +196,17 @@ class Batch:
         if (earlier := self._earlier(job.session, job.sequence, job.floor)) is not None:
             return earlier
         transaction = self._transaction
-        writes, present = transaction.writes, transaction.reads.present
+        writes, present = transaction.writes, self._reads.present
         numbers, known = Numbers(self._engine.numbers), len(present)
         savepoint = writes.savepoint()
         try:
             result = self._result(job, numbers, savepoint)
-            written = list(writes.written_since(savepoint))
         except BaseException:
             writes.rollback_to(savepoint)
             numbers.give_back()
             raise
         finally:
-            writes.release(savepoint)
+            written = writes.release(savepoint)
             transaction.notes.is_explicit = False
         relied_on = list(islice(present, known, None)) if len(present) > known else []
         return self._join(
@@ -221,7 +215,11 @@ class Batch:
 
     def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
         """The encoded result of the statement, or its error if that is due to nothing but the data."""
-        data, transaction = self._data_of(job.context), self._transaction
+        data, transaction = self._data, self._transaction
+        if data is None or job.context != self._context:
+            data = self._data_of(job.context)
+            transaction.database = find_database(transaction, data.state.settings.database)
+            self._data, self._context = data, job.context
         parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
         types, columns = job.parameter_types, job.known_columns
         request = StatementRequest(
@@ -236,7 +234,6 @@ class Batch:
             known_columns=columns,
         )
         general = self._shortcut.generalized(request)
-        transaction.database = find_database(transaction, data.state.settings.database)
         try:
             result = encode_result(
                 self._shortcut.run(
@@ -247,7 +244,6 @@ class Batch:
                     numbers,
                     may_write=True,
                     is_generalized=general is not request,
-                    known=self._known,
                 )
             )
         except SqlError as error:
@@ -264,4 +260,9 @@ class Batch:
     def _join(self, member: Member) -> Member:
         self._members[member.request.session] = member
         self._result_bytes += len(member.request.result)
+        self.is_full = (
+            len(self._members) >= BATCH_JOBS
+            or self._transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
+            or len(self._reads) >= BATCH_READS
+        )
         return member

@@ -449,7 +449,11 @@ class Runner:
 
         With several replies, a cancellation between them could hide that the statement has committed.
         """
-        return Emit(self.last_reply(request, version, result.columns or None, result.rows, result.completion))
+        return Emit(self.reply(request, result, version))
+
+    def reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
+        """Like `done`, without the effect."""
+        return self.last_reply(request, version, result.columns or None, result.rows, result.completion)
 
     def error(
         self, request: StatementRequest, error: MyNodeError, *, retryable: bool, version: Version | None = None

@@ -57,12 +57,14 @@ class ShortPlan:
     Attributes:
         key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
-        checked_at: a version of the data for which it is known to be valid, unless a transaction has written since.
+        records: the keys of the definitions on which it relies.
+        checked_at: a version of the data for which it is known to be valid, unless a transaction changes the catalog.
     """
 
     key: object
     prepared: PreparedStatement
     catalog: CatalogVersion
+    records: tuple[bytes, ...]
     checked_at: Version | None = None
 
 
@@ -112,19 +114,15 @@ class Shortcut:
         *,
         may_write: bool,
         is_generalized: bool,
-        known: set[ShortPlan] | None = None,
     ) -> WriteResult:
         """The result of a query or, if `may_write`, of an INSERT, UPDATE or DELETE.
-
-        Args:
-            known: the plans that have run in this transaction, if its view and its catalog never change.
 
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its writes.
         """
         context = ExecutionContext(
             transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=NO_SETTINGS
         )
-        return data.variables().run(without_pause, self._run, data, request, context, may_write, is_generalized, known)
+        return data.variables().run(without_pause, self._run, data, request, context, may_write, is_generalized)
 
     def _run(
         self,
@@ -133,7 +131,6 @@ class Shortcut:
         context: ExecutionContext,
         may_write: bool,
         is_generalized: bool,
-        known: set[ShortPlan] | None,
     ) -> WriteResult:
         transaction, block = context.transaction, data.block
         writes, types = transaction.writes, python_types(request.parameters)
@@ -141,24 +138,22 @@ class Shortcut:
         plan = self._plans.get(request.sql)
         if plan is None or plan.key != key:
             plan = self._prepare(request, transaction, key)
-        elif (writes.values or plan.checked_at != transaction.version) and not (known and plan in known):
+        elif plan.checked_at != transaction.version or (block is not None and changes_catalog(transaction)):
             is_same = plan.catalog == self._engine.catalog(transaction).version
             if not (is_same and plan.prepared.assumptions.still_hold(transaction)):
                 plan = self._prepare(request, transaction, key)
-            elif not writes.values:
+            elif not changes_catalog(transaction):
                 plan.checked_at = transaction.version
-        prepared, size_bytes = plan.prepared, writes.size_bytes
+        prepared = plan.prepared
+        most_bytes = writes.size_bytes + SHORT_WRITES_BYTES if may_write else 0
         if not (may_write or prepared.is_read_only) or (is_generalized and prepared.needs_literals):
             raise NeedsSessionError("the query writes or locks, or needs a plan for its literals")
         if block is not None:
             context.deferral = block.deferral
             block.note_run(prepared)
-        if known is None or plan not in known:
-            run = prepared.run(context)
-            if known is not None:
-                known.add(plan)
-        else:
-            run = prepared.run_again(context)
+        if transaction.record_reads:
+            transaction.rely_on(plan.records)
+        run = prepared.run_again(context)
         rows: list[Row] = []
         rows_bytes = 0
         try:
@@ -166,8 +161,8 @@ class Shortcut:
                 rows += (batch := next(run))
                 rows_bytes += estimated_bytes(batch)
         except StopIteration as stop:
-            is_small = writes.size_bytes - size_bytes <= SHORT_WRITES_BYTES
-            if is_small and not stop.value.notices and (block or not writes.values or not changes_catalog(transaction)):
+            is_unfit = may_write and (writes.size_bytes > most_bytes or (not block and changes_catalog(transaction)))
+            if not (is_unfit or stop.value.notices):
                 return WriteResult(stop.value, prepared.columns, rows)
         run.close()
         raise NeedsSessionError("the statement returns or writes too much")
@@ -184,5 +179,6 @@ class Shortcut:
         check_columns(request.known_columns or prepared.columns, prepared.columns)
         if len(self._plans) >= _PLANS_KEPT and request.sql not in self._plans:
             del self._plans[next(iter(self._plans))]
-        plan = self._plans[request.sql] = ShortPlan(key, prepared, self._engine.catalog(transaction).version)
+        version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
+        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records)
         return plan

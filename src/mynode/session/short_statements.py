@@ -16,7 +16,6 @@ from random import Random
 from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError
-from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
 from mynode.base.sql_errors import DeadlockError, SqlError
@@ -102,7 +101,7 @@ class ShortStatements:
                 return self._read(request, counts, (yield _FRESH))
             if block is None and counts.kind == "other":
                 self._explicit.begin(request.sequence, BEGINS[request.sql])
-                return self._reply(request, BEGUN, request.floor)
+                return self._runner.reply(request, BEGUN, request.floor)
             if block is None:
                 return (yield from self._write(request, counts))
             if counts.kind == "other":
@@ -118,9 +117,6 @@ class ShortStatements:
             elif block is not None:
                 block.fail()
             return self._runner.error(request, error, retryable=error.retryable and block is None).reply
-
-    def _reply(self, request: StatementRequest, result: WriteResult, version: Version) -> StatementReply:
-        return self._runner.last_reply(request, version, result.columns or None, result.rows, result.completion)
 
     # --- outside a transaction ----------------------------------------------------------------------------------------
 
@@ -142,7 +138,7 @@ class ShortStatements:
                 may_write=False,
                 is_generalized=general is not request,
             )
-            return self._reply(request, result, view.version)
+            return self._runner.reply(request, result, view.version)
         except MyNodeError:
             counts.has_failed()
             return None
@@ -177,13 +173,14 @@ class ShortStatements:
             return None
         if answer.numbers is None:
             data.last_numbers.clear()
-        for sequence, number in (answer.numbers or {}).items():
-            data.last_numbers.pop(sequence, None)
-            data.last_numbers[sequence] = number
+        elif answer.numbers:
+            for sequence, number in answer.numbers.items():
+                data.last_numbers.pop(sequence, None)
+                data.last_numbers[sequence] = number
         result = _decode_tag(answer.result) if answer.result[:1] == b"\x92" else decode_result(answer.result)
         if isinstance(result, MyNodeError):
             raise result
-        return self._reply(request, result, answer.version)
+        return self._runner.reply(request, result, answer.version)
 
     # --- in a transaction ---------------------------------------------------------------------------------------------
 
@@ -201,7 +198,7 @@ class ShortStatements:
         else:
             work = partial(self._run, general, general is not request, counts, block, True)
             result = yield from self._explicit.locked(coordinator, parsed, work, block)
-        return self._reply(request, result, coordinator.transaction.version)
+        return self._runner.reply(request, result, coordinator.transaction.version)
 
     def _run(
         self,
@@ -230,7 +227,7 @@ class ShortStatements:
         data, coordinator = self._data, block.coordinator
         if request.sql in _ROLLBACKS:
             data.end_block()
-            return self._reply(request, ROLLED_BACK, request.floor)
+            return self._runner.reply(request, ROLLED_BACK, request.floor)
         if block.deferral.has_notes or data.cursors.by_name:
             return None
         version = request.floor if coordinator is None else coordinator.transaction.version
@@ -254,7 +251,7 @@ class ShortStatements:
             version = answer.version
             data.locks.release_all(is_committed=answer.numbers is not None)
         data.use(data.end_block())
-        return self._reply(request, COMMITTED, version)
+        return self._runner.reply(request, COMMITTED, version)
 
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:

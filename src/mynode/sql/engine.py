@@ -736,8 +736,13 @@ class PreparedStatement:
                 transaction.get(ACCESS_CHANGED)  # so that it conflicts if the role loses a privilege meanwhile
         return self.run_again(context)
 
+    def records(self, database: DatabaseId) -> tuple[bytes, ...]:
+        """The keys that `run` adds to the read set of a transaction in this database, for the current user."""
+        keys = [table_record_key(rows.table.key, database) for rows in self._tables] + [key for key, _ in self._views]
+        return tuple(keys) if identity() is FIRST_IDENTITY else (*keys, ACCESS_CHANGED)
+
     def run_again(self, context: ExecutionContext) -> Execution:
-        """Like `run`, for a transaction that has already run the statement and has not changed the catalog since."""
+        """Like `run`, for a transaction whose read set has the `records`, and whose catalog is that of the plan."""
         context.transaction.notes.statements += 1
         context.load_catalog = self._load_catalog
         context.parameters = self._convert(context.parameters)

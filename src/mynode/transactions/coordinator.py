@@ -28,10 +28,12 @@ consistent view.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Set
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import Enum
 from itertools import chain
 from typing import Final, TypeVar
+
+from msgspec import Struct
 
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, SHORT_TRANSACTION_BYTES
@@ -85,8 +87,7 @@ class Level(Enum):
     SERIALIZABLE = "serializable"
 
 
-@dataclass(slots=True)
-class Submission:
+class Submission(Struct):
     """A statement that ends a transaction, and what is known about its earlier attempts.
 
     Attributes:

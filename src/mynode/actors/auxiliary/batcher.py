@@ -9,6 +9,7 @@ from math import inf
 from typing import Final, assert_never
 
 import trio
+from msgspec import Struct
 from trio_util import AsyncValue
 
 from mynode.actors.plumbing.alarms import Alarms
@@ -23,7 +24,16 @@ from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.raft.effects import LeaderChange
 from mynode.session.batch import Batch, Batches, Member
-from mynode.session.batch_messages import BatchAnswer, BatchAnswers, BatchedCommit, Blocked, Job, Returned, Settled
+from mynode.session.batch_messages import (
+    BatchAnswer,
+    BatchAnswers,
+    BatchedCommit,
+    BatchRequests,
+    Blocked,
+    Job,
+    Returned,
+    Settled,
+)
 from mynode.transactions.lock_messages import TurnedAway
 
 MOST_WAITING: Final = 2 * MAX_SESSIONS
@@ -33,8 +43,7 @@ MOST_PROPOSED: Final = 2
 _MOST_IN_TURN: Final = 256
 
 
-@dataclass(slots=True)
-class _Task:
+class _Task(Struct):
     """A job, and where its answer goes.
 
     Attributes:
@@ -145,21 +154,7 @@ class BatcherActor:
     def _take(self, message: BatcherMessage, now: float) -> None:
         match message:
             case Jobs(node, requests):
-                leads = self._leads(requests.term)
-                for number, job in requests.jobs:
-                    task = _Task(job, (node, requests.epoch), number, requests.term)
-                    epoch, last = self._last_jobs.get(node, (None, 0))
-                    if not leads or (epoch == requests.epoch and number <= last):
-                        self._answer(task, Returned(is_unsure=True))  # It may be a copy of one that has run.
-                        continue
-                    self._last_jobs[node] = requests.epoch, number
-                    if len(self._commits) + len(self._statements) >= MOST_WAITING:
-                        self._answer(task, Returned(is_unsure=False))
-                    elif isinstance(job, BatchedCommit):
-                        self._commits.append(task)
-                        self._delay.add(job.session, now)
-                    else:
-                        self._statements.append(task)
+                self._take_jobs(node, requests, now)
             case SessionsWait(sessions):
                 self._delay.excuse(sessions)
             case WakeUp() | Forwarded():
@@ -167,9 +162,30 @@ class BatcherActor:
             case _:
                 assert_never(message)
 
-    def _leads(self, term: Term) -> bool:
+    def _take_jobs(self, node: NodeId, requests: BatchRequests, now: float) -> None:
+        sender, term, leads = (node, requests.epoch), requests.term, requests.term == self._led_term()
+        epoch, last = self._last_jobs.get(node, (None, 0))
+        is_new = epoch != requests.epoch
+        room = MOST_WAITING - len(self._commits) - len(self._statements)
+        for number, job in requests.jobs:
+            task = _Task(job, sender, number, term)
+            if not leads or (number <= last and not is_new):
+                self._answer(task, Returned(is_unsure=True))  # It may be a copy of one that has run.
+                continue
+            epoch, last, is_new, room = requests.epoch, number, False, room - 1
+            if room < 0:
+                self._answer(task, Returned(is_unsure=False))
+            elif type(job) is BatchedCommit:
+                self._commits.append(task)
+                self._delay.add(job.session, now)
+            else:
+                self._statements.append(task)
+        if epoch is not None:
+            self._last_jobs[node] = epoch, last
+
+    def _led_term(self) -> Term | None:
         change = self._leader.value
-        return change is not None and change.leader == self._node_id and change.term == term
+        return change.term if change is not None and change.leader == self._node_id else None
 
     async def _run_batch(self) -> None:
         batch, earlier = self._batches.begin(self._access.newest_view), [each.batch for each in self._proposed]
@@ -219,11 +235,13 @@ class BatcherActor:
         """Run waiting jobs until the batch is full."""
         members: list[tuple[_Task, Member]] = []
         later: list[_Task] = []
+        term = self._led_term()
         while waiting and not batch.is_full:
             if self._is_busy():
                 await trio.lowlevel.checkpoint()
+                term = self._led_term()
             task = waiting.popleft()
-            added = batch.add(task.job) if self._leads(task.term) else Returned(is_unsure=False)
+            added = batch.add(task.job) if task.term == term else Returned(is_unsure=False)
             if isinstance(added, Member):
                 members.append((task, added))
             elif added is None:

@@ -95,6 +95,7 @@ class OpenSession:
         seat: for a statement that takes turns with others, or a transaction that holds much memory; see `turns`.
         waits: how many ms the statement has waited, by what for; only if slow statements are logged.
         effect: what the running statement waits for, or has last waited for.
+        locks: those of the session.
         is_holding: whether the last statement has left a transaction or a cursor open.
         sending: the interruption of a statement that waits for its client to read a part of its result.
     """
@@ -125,7 +126,7 @@ class OpenSession:
         self.sending: Interruption | None = None
         self.effect: object = None
         self.is_holding = False
-        self._data = session.data
+        self._data, self.locks = session.data, session.data.locks
         self._rows = 0
         self._sqlstate: str | None = None
         self._is_running = False
@@ -177,7 +178,7 @@ class OpenSession:
 
     def send_releases(self) -> None:
         """Send the locks that the session has released. Call this before the session waits or replies."""
-        locks = self._data.locks
+        locks = self.locks
         if locks.releases:
             self._access.unlock(locks.releases)
             locks.releases = []
@@ -194,7 +195,7 @@ class OpenSession:
 
     def end(self, now: float, counts: StatementCounts | None = None) -> None:
         """The statement has ended. Keep only what the transaction or a cursor needs."""
-        session, seconds = self.session, now - self.started
+        session, data, seconds = self.session, self._data, now - self.started
         self._is_running, self.effect = False, None
         session.ended(seconds, self._rows, self._sqlstate, counts)
         if seconds >= self.timeouts.logged_s:
@@ -203,18 +204,17 @@ class OpenSession:
             log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=self._sqlstate, **waits, plan=plan)
         if self.waits:
             self.waits.clear()
-        if session.data.advisory.is_used:
-            session.data.settle_advisory_locks()
-        self.is_holding = self._data.block is not None or bool(self._data.cursors.by_name)
-        if self.is_holding:
-            self._idle_since = now
+        if data.advisory.is_used:
+            data.settle_advisory_locks()
+        if data.block is not None or data.cursors.by_name:
+            self.is_holding, self._idle_since = True, now
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
             self._give_back()
         else:
-            self._ending, self._idle_deadline = None, inf
+            self.is_holding, self._ending, self._idle_deadline = False, None, inf
             if self.seat is not None:
                 self._give_back()
-        if self._data.locks.releases:
+        if self.locks.releases:
             self.send_releases()
 
     # --- between statements -------------------------------------------------------------------------------------------
