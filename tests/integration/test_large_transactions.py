@@ -110,6 +110,35 @@ async def test_it_locks_only_the_table_of_which_it_writes_too_many_rows(autojump
         assert await one.execute(TOTALS) == [(ROWS, ROWS + 9)]
 
 
+async def test_loads_with_interleaved_keys_do_not_wait_for_each_other(autojump_clock):
+    async with three_nodes("read committed") as (_, one, other):
+        await one.execute("CREATE TABLE child (id INT REFERENCES t)")
+        for client, odd in ((one, 0), (other, 1)):
+            await client.execute("BEGIN")
+            await client.execute("INSERT INTO t VALUES ($1, $1, 1)", odd)
+        for first, last in ((1, 100), (101, 200), (201, 599)):
+            for client, odd in ((one, 0), (other, 1)):
+                keys = f"2 * g + {odd} AS id FROM generate_series({first}, {last}) g"
+                await client.execute(f"INSERT INTO t SELECT id, id, 1 FROM (SELECT {keys}) AS keys")
+                await client.execute(f"INSERT INTO child SELECT {keys}")
+        await one.execute("COMMIT")
+        await other.execute("UPDATE t SET v = 2 WHERE id IN (2, 3)")
+        await other.execute("COMMIT")
+        assert await one.execute(TOTALS) == [(2 * ROWS, 2 * ROWS + 2)]
+
+
+@pytest.mark.parametrize(("row", "key", "loser"), [(f"{ROWS}, -1", "t_pkey", 0), ("-1, 0", "t_u_key", 1)])
+async def test_of_a_load_and_another_writer_of_its_key_the_second_commit_fails(autojump_clock, row, key, loser):
+    async with three_nodes("read committed") as (_, *clients):
+        for client, sql in zip(clients, (LOAD, f"INSERT INTO t VALUES ({row}, 0)"), strict=True):
+            await client.execute("BEGIN")
+            await client.execute(sql)
+        await clients[1 - loser].execute("COMMIT")
+        with pytest.raises(UniqueViolationError, match=key):
+            await clients[loser].execute("COMMIT")
+        assert await clients[loser].execute(TOTALS) == [(ROWS if loser else 1, 0)]
+
+
 async def test_two_loads_of_one_table_with_different_keys_both_commit(autojump_clock):
     async with three_nodes() as (_, one, other):
         for client, key in ((one, 0), (other, 2_000)):

@@ -150,6 +150,54 @@ async def test_a_race_gives_the_error_of_its_constraint(nursery, autojump_clock,
         assert await waiting.result() == (error if end == "COMMIT" else [])
 
 
+MERGE = "MERGE INTO t USING (VALUES ({})) s (id) ON {} WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (4)"
+UPSERT = "WITH u AS (UPDATE t SET n = 0 WHERE id = 4 RETURNING 1) INSERT INTO t SELECT 4 WHERE NOT EXISTS (TABLE u)"
+RECHECKS = [
+    ("UPDATE t SET n = n + 10", "DELETE FROM t WHERE n = 20 RETURNING id", []),
+    ("UPDATE t SET n = n + 10", "DELETE FROM t WHERE n + 0 BETWEEN 20 AND 30 RETURNING n", [30]),
+    (
+        "UPDATE t SET n = 11 WHERE id = 1; INSERT INTO t VALUES (4, 40)",
+        "UPDATE t SET n = -n RETURNING n",
+        [-11, -20, -30],
+    ),
+    ("UPDATE t SET n = n + 1", "UPDATE t SET n = n + (SELECT sum(n) FROM t) WHERE id = 1 RETURNING n", [71]),
+    ("UPDATE t SET n = n + 1", "SELECT n FROM t WHERE n % 30 <> 11 ORDER BY id LIMIT 1 FOR UPDATE", [21]),
+    ("UPDATE t SET n = 1 WHERE id = 1; INSERT INTO t VALUES (0, 0)", "SELECT n FROM t WHERE id < 2 FOR SHARE", [1]),
+    ("UPDATE t SET id = 7 WHERE id = 1", "UPDATE t SET n = 11 WHERE n = 10 RETURNING id", [7]),
+    ("INSERT INTO t VALUES (4, 40)", UPSERT, "23505"),
+    ("INSERT INTO t VALUES (4, 40)", MERGE.format(4, "t.id = s.id"), "23505"),
+    ("UPDATE t SET n = 11 WHERE id = 1", MERGE.format(10, "t.n = s.id") + "; SELECT count(*) FROM t", [4]),
+    (
+        "INSERT INTO t VALUES (4, 40)",
+        "INSERT INTO t VALUES (4, 0) ON CONFLICT (id) DO UPDATE SET n = t.n + 1 RETURNING n",
+        [41],
+    ),
+    ("LOCK t; INSERT INTO t VALUES (4, 40)", "DELETE FROM t WHERE id > 3 RETURNING n", [40]),
+]
+
+
+async def test_a_statement_that_has_waited_rechecks_only_its_rows(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        for first, second, answer in RECHECKS:
+            assert await a("DELETE FROM t", TABLE[1], "BEGIN", *first.split("; ")) == []
+            waiting = await b.waits("BEGIN", *second.split("; "))
+            await a("COMMIT")
+            assert (second, await waiting.result()) == (second, answer)
+            await b("ROLLBACK")
+
+
+async def test_repeatable_read_finds_a_newer_parent_only_in_a_partitioned_table(nursery, autojump_clock):
+    parts = "CREATE TABLE p (id INTEGER PRIMARY KEY) PARTITION BY LIST (id)", "CREATE TABLE q PARTITION OF p DEFAULT"
+    child = "CREATE TABLE c (t INTEGER REFERENCES t, p INTEGER REFERENCES p)"
+    async with users(nursery, *TABLE, *parts, child, level="repeatable read") as (_, (a, b, _)):
+        await b("BEGIN", "TABLE t", "SAVEPOINT s")
+        await a("INSERT INTO t VALUES (4)", "INSERT INTO p VALUES (4)")
+        assert await b("INSERT INTO c (t) VALUES (4)") == "23503"
+        assert await b("ROLLBACK TO s", "INSERT INTO c (p) VALUES (4)") == []
+        waiting = await a.waits("DELETE FROM p")
+        assert (await b("COMMIT"), await waiting.result()) == ([], "23503")
+
+
 async def test_a_parent_that_repeatable_read_still_sees_is_a_conflict(nursery, autojump_clock):
     async with users(nursery, *TABLE, CHILD, level="repeatable read") as (_, (a, b, _)):
         await b("BEGIN", "SELECT FROM t")

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence, Set
+from types import MappingProxyType
 from typing import Final, TypeAlias
 
 from msgspec import Struct
@@ -16,6 +17,8 @@ from msgspec import Struct
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.mvcc.keyspace import COUNTERS, ROWS, TABLE_BYTES, crowded, table_of
+from mynode.mvcc.recheck import Recheck
+from mynode.mvcc.view import ReadView
 
 Modes: TypeAlias = int
 Locks: TypeAlias = dict[bytes, Modes]
@@ -40,6 +43,8 @@ SESSION_MODES: Final = SESSION_SHARE | SESSION_EXCLUSIVE
 ALL_MODES: Final = (1 << 14) - 1
 NOWAIT: Final = 1 << 14
 """Not a mode: added to the modes of a request that must not wait."""
+
+_NO_LOCKS: Final[Mapping[bytes, Modes]] = MappingProxyType({})
 
 ROW_MODES: Final[Mapping[str, Modes]] = {
     "KEY SHARE": FOR_KEY_SHARE,
@@ -112,9 +117,14 @@ class LockNotes(Struct):
 
     Attributes:
         busy: keys that other transactions were found to hold in an earlier run; for SKIP LOCKED and NOWAIT.
+        recheck: the snapshot of an earlier run, if the statement keeps it.
+        open_newest: at REPEATABLE READ, returns a view that is no older than the statement.
+        intents: the tables in which it looks for rows to change or to lock, with the modes that this needs.
         wanted: the locks that it needs beyond those on the rows that it writes.
         whole: the tables in which it needs more than `limits.MAX_ROW_LOCKS` allows, with the modes of these rows.
         is_explicit: whether some of them cannot be derived from its reads and writes, as with FOR UPDATE.
+        is_compound: whether it consists of several changes, as with WITH and MERGE.
+        is_merge: whether it is a MERGE.
         skips: whether it has SKIP LOCKED.
         skipped: the rows that SKIP LOCKED has left out.
         predicates: see `Transaction.scan_for`. Exclusion constraints note them at every isolation level.
@@ -124,9 +134,14 @@ class LockNotes(Struct):
     """
 
     busy: Set[bytes] = frozenset()
+    recheck: Recheck | None = None
+    open_newest: Callable[[], ReadView] | None = None
+    intents: Mapping[bytes, Modes] = _NO_LOCKS
     wanted: Locks = {}
     whole: Locks = {}
     is_explicit: bool = False
+    is_compound: bool = False
+    is_merge: bool = False
     skips: bool = False
     skipped: list[bytes] = []
     predicates: list[Predicate] = []

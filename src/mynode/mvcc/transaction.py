@@ -10,7 +10,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.chunks import WriteChunk, merged
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, table_of
-from mynode.mvcc.locks import LockNotes, Predicate
+from mynode.mvcc.locks import FOR_KEY_SHARE, LockNotes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
@@ -124,6 +124,21 @@ class Transaction:
             return self
         return self.unrecorded()
 
+    def for_scan(self, *, is_locked: bool = False) -> Transaction:
+        """Like `for_search`, for the scans of a plan. Unless their rows are locked, they keep the snapshot."""
+        if (recheck := self.notes.recheck) is None or is_locked:
+            return self if self.records_searches or not self.record_reads else self.unrecorded()
+        earlier = self.unrecorded()
+        earlier.see(recheck.snapshot)
+        return earlier
+
+    def on_view(self, view: ReadView) -> Transaction:
+        """The same writes, read set and notes on a newer view. Validation still begins at the older version."""
+        other = self._like(self.writes)
+        other.see(view)
+        other._reads, other.notes = self._reads, self.notes
+        return other
+
     def unrecorded(self) -> Transaction:
         """The same view, writes and notes, without a read set."""
         unrecorded = self._like(self.writes)
@@ -178,6 +193,11 @@ class Transaction:
         if self.record_reads and (found or self.records_searches):
             (self._reads.add_present if found else self._reads.add_key)(key)
         return found
+
+    def must_stay(self, key: bytes) -> None:
+        """Note that the key must keep a value until the transaction ends. Its own writes are safe already."""
+        if self.writes.find(key) is None:
+            self.notes.need(key, FOR_KEY_SHARE)
 
     def has_written_in(self, low: bytes, high: bytes) -> bool:
         """Whether it may have written a key with low <= key < high."""

@@ -123,8 +123,8 @@ class IndexEntries:
         if self._has_null(row) or not transaction.exists(key := self._key(row, b"")):
             return False
         if locks:
-            transaction.notes.need(key, FOR_KEY_SHARE)
-            transaction.notes.need(transaction.read_again(key) or key, FOR_KEY_SHARE)
+            transaction.must_stay(key)
+            transaction.must_stay(transaction.read_again(key) or key)
         return True
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:

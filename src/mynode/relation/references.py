@@ -19,7 +19,6 @@ from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
-from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.keys import ABOVE
@@ -150,7 +149,7 @@ class Reference:
             key = self.parent.encode_key([values[number] for number in self._key_order])
             found = transaction.exists(key)
             if found:
-                transaction.notes.need(key, FOR_KEY_SHARE)
+                transaction.must_stay(key)
             return found
         row: list[Value] = [None] * len(self.parent.table.columns)
         for ordinal, value in zip(self.parent_columns, values, strict=True):

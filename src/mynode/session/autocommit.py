@@ -46,6 +46,7 @@ from mynode.base.sql_errors import (
     PartlyCommittedError,
     SerializationFailureError,
     SqlError,
+    UniqueViolationError,
 )
 from mynode.machine.outcomes import Committed, Refused, stored_outcome
 from mynode.mvcc.keyspace import CATALOG
@@ -285,7 +286,7 @@ class Autocommit:
         if coordinator.level is not Level.SERIALIZABLE or Guard(transaction.version, transaction.reads).holds(newest):
             try:
                 outcome = yield from coordinator.commit(write.submission, stored, waits=False)
-            except SerializationFailureError as error:
+            except (SerializationFailureError, UniqueViolationError) as error:
                 if isinstance(error, DeadlockError):
                     raise
         if isinstance(outcome, Committed) and not outcome.replayed and not isinstance(result, SqlError):

@@ -216,6 +216,7 @@ class ExplicitTransactions:
         except DeadlockError as error:
             raise _of_write(error, coordinator) from None
         if not isinstance(outcome, Committed | Refused):
+            yield from coordinator.check_duplicates()
             raise lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
         if is_forgotten(outcome) and not (request.is_retry or submission.is_unsure):
             raise lost_conflict(coordinator.level, is_too_old=True)

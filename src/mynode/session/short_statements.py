@@ -245,6 +245,7 @@ class ShortStatements:
                 unreachable("a small transaction has no parts")
             answer = yield from _in_batch(BatchedCommit(request.session_id, encode_command(command)), submission)
             if isinstance(answer, Lost):
+                yield from coordinator.check_duplicates()
                 raise lost_conflict(coordinator.level)
             if not isinstance(answer, Settled) or answer.result != ENCODED_COMMIT:
                 return None

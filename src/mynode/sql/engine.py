@@ -42,6 +42,7 @@ from mynode.base.pausing import with_pauses
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError, StatementTooComplexError, UndefinedColumnError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
+from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, read_catalog
@@ -441,6 +442,7 @@ class _Planned(Frozen):
         needs: the privileges that it needs.
         insert_all, uses_routines: see `Builder`.
         writes: whether it locks rows, or calls a function that can write, perhaps through a view.
+        intents: see `LockNotes`.
         column_types: for a statement inside a routine, the types of `columns`.
     """
 
@@ -455,6 +457,7 @@ class _Planned(Frozen):
     insert_all: Callable[[], Callable[[Sequence[Row]], Execute] | None]
     uses_routines: bool
     writes: bool
+    intents: Locks
     column_types: tuple[SqlType, ...]
 
 
@@ -542,6 +545,7 @@ def _plan(
     needs = Needs(tuple(tables.needs.values()))
     calls_writer = any(routine.volatility == "v" for routine, _ in calls)
     writes = calls_writer or bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
+    only_explains = isinstance(node, plan.Explain) and not node.options.analyze
     return _Planned(
         _result_columns(node),
         parameters.types(),
@@ -553,7 +557,8 @@ def _plan(
         execute,
         insert_all=cache(partial(builder.insert_all, node)),
         uses_routines=builder.uses_routines,
-        writes=writes and not (isinstance(node, plan.Explain) and not node.options.analyze),
+        writes=writes and not only_explains,
+        intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
     )
 
@@ -670,6 +675,7 @@ class PreparedStatement:
         "_convert",
         "_execute",
         "_insert_all",
+        "_intents",
         "_load_catalog",
         "_tables",
         "_text_types",
@@ -700,6 +706,7 @@ class PreparedStatement:
         self.needs_literals = planned.needs_literals
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables
+        self._intents = planned.intents
         self._views = planned.views
         self._convert = convert
         self._execute = planned.execute
@@ -743,7 +750,10 @@ class PreparedStatement:
 
     def run_again(self, context: ExecutionContext) -> Execution:
         """Like `run`, for a transaction whose read set has the `records`, and whose catalog is that of the plan."""
-        context.transaction.notes.statements += 1
+        notes = context.transaction.notes
+        notes.statements += 1
+        if self._intents and notes.intents is not self._intents:
+            notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
         context.load_catalog = self._load_catalog
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)

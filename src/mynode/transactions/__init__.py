@@ -15,6 +15,6 @@ cost a serialization failure, but never a wrong row.
     a proposal   ──────────────── raft ───────────────────►   gate ── lock_table
 
 `needed_locks` derives a statement's locks from what it wrote and noted, and `guards` says what must not change until
-COMMIT. `schema_locks` does both for changes of the schema. `advisory` locks protect no data, and so need more than
-that. docs/architecture/transactions.md tells the whole story.
+COMMIT. `schema_locks` does both for changes of the schema, and `loads` for more new rows than can be locked.
+`advisory` locks protect no data, and so need more than that. docs/architecture/transactions.md tells the whole story.
 """

@@ -21,8 +21,8 @@ behaviour. As the default it is *lenient*, because programs may expect 40001 fro
 asks for no lock by name, goes without locks if they cannot help it, and validation decides at COMMIT.
 
 PostgreSQL locks each row when it reaches it, and evaluates only that row again if it has changed. Running the whole
-statement again keeps the executor free of waits, needs one message for all locks, and gives every statement one
-consistent view.
+statement again keeps the executor free of waits, and needs one message for all locks. At READ COMMITTED it has the same
+result, because the statement keeps its snapshot for everything but those rows (`mvcc.recheck`).
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from msgspec import Struct
 
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, SHORT_TRANSACTION_BYTES
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import in_place, with_pauses
 from mynode.base.sql_errors import (
     DeadlockError,
     ExclusionViolationError,
@@ -49,21 +49,24 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import Staged, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome
-from mynode.mvcc.keyspace import CATALOG
+from mynode.mvcc.keyspace import CATALOG, ROWS, TABLE_BYTES
+from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.recheck import Recheck
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions.advisory import AdvisoryLocks
-from mynode.transactions.effects import OpenView, Steps, offer, open_view
+from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks
 from mynode.transactions.guards import Guard
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
+from mynode.transactions.loads import check_duplicates, own_keys
 from mynode.transactions.lock_messages import Busy, TurnedAway
-from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of
+from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, shared_tables
 from mynode.transactions.schema_locks import SchemaGuard
 
 T = TypeVar("T")
@@ -134,6 +137,8 @@ class Coordinator:
         "_final",
         "_guards",
         "_large",
+        "_loaded",
+        "_loads",
         "_room",
         "_schema",
         "_unlocked",
@@ -161,8 +166,11 @@ class Coordinator:
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
         self._large: Set[bytes] = frozenset()
+        self._loaded: Set[bytes] = frozenset()
         self._room = MAX_ROW_LOCKS
         """See `needs_of`."""
+        self._loads: Guard | None = None
+        """The guard of the loaded tables. It follows the view, so that the rows which others change can be updated."""
         self._unlocked: dict[bytes, bytes | None] = {}
         """The writes whose locks were left to the gate."""
         self._schema: SchemaGuard | None = None
@@ -185,9 +193,15 @@ class Coordinator:
                 return False
         elif 2 * self._guards[0].version < view.version + watermark(view):  # Soon they could not be checked any more.
             self._guards = [replace(each, version=view.version) if each.holds(view) else each for each in self._guards]
+        self._check_loads(view)
         transaction.see(view)
         self._schema = schema
         return True
+
+    def _check_loads(self, view: ReadView) -> None:
+        """Move the guard of the loaded tables to the view. If it fails there, it stays for COMMIT to report."""
+        if self._loads is not None and self._loads.version < view.version and self._loads.holds(view):
+            self._loads = replace(self._loads, version=view.version)
 
     def savepoint(self) -> tuple[int, int]:
         """Set a savepoint in the write set. The result is for `rollback_to`."""
@@ -224,10 +238,17 @@ class Coordinator:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
         restarts, reads_exactly, is_first_write = 0, False, not transaction.writes
+        recheck: Recheck | None = None
         while True:
             statement = transaction.for_statement(busy)
-            statement.notes.reads_exactly = reads_exactly
+            statement.notes.reads_exactly, statement.notes.recheck = reads_exactly, recheck
+            if self.level is Level.REPEATABLE_READ:
+                statement.notes.open_newest = _NewestView()
             answer = _answer(work, statement)
+            if recheck is not None and statement.notes.statements > 1:  # Only this run has reached a function.
+                recheck = None
+                transaction.writes.rollback_to(savepoint)
+                continue
             written = transaction.writes.written_since(savepoint)
             is_plain = self._is_plain(statement, written)
             if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(written):
@@ -239,7 +260,14 @@ class Coordinator:
             catalog = self._committed_catalog(statement)
             escalates = restarts >= _RUNS_WITH_ROW_LOCKS
             needs = needs_of(
-                statement, written, catalog, locks.held, escalates=escalates, large=self._large, room=self._room
+                statement,
+                written,
+                catalog,
+                locks.held,
+                escalates=escalates,
+                large=self._large,
+                loaded=self._loaded,
+                room=self._room,
             )
             try:
                 granted = yield from self._acquire(statement, needs)
@@ -250,7 +278,10 @@ class Coordinator:
                 return self._without_locks(statement, answer, mark, {})
             if isinstance(granted, Busy):
                 transaction.writes.rollback_to(savepoint)
-                busy.update(granted.keys)
+                if (yield from self._waits_for_tables(needs, granted)):
+                    recheck = None
+                else:
+                    busy.update(granted.keys)
                 continue
             if granted is None or self._is_valid(statement, needs, granted, restarts):
                 break
@@ -259,6 +290,10 @@ class Coordinator:
             transaction.writes.rollback_to(savepoint)
             if not self._may_restart(needs, granted):
                 raise self._why_not(work, needs, granted)
+            if self.level is Level.READ_COMMITTED and restarts + 1 < _RUNS_WITH_ROW_LOCKS:
+                recheck = _recheck(statement, needs, granted, has_failed=isinstance(answer, SqlError))
+            else:
+                recheck = None
             if (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
                 locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
         self._keep(statement, needs, granted, has_failed=isinstance(answer, SqlError))
@@ -295,10 +330,22 @@ class Coordinator:
         """Get the statement's locks. The view has all that their earlier holders committed; None if none was new."""
         if needs.changes_schema and self._schema is None:
             self._schema = SchemaGuard(statement.view)
-        granted = yield from self.locks.acquire(needs.locks)
+        tries_tables = self.level is Level.READ_COMMITTED and not (needs.changes_schema or needs.large)
+        granted = yield from self.locks.acquire(needs.with_tables_at_once() if tries_tables else needs.locks)
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
             return (yield from self._advisory.view_of_grant())
         return granted
+
+    def _waits_for_tables(self, needs: Needs, busy: Busy) -> Steps[bool]:
+        """Wait for the busy locks that had NOWAIT only from `_acquire`. Returns whether there were any.
+
+        As in PostgreSQL, the statement then begins again: it sees all that the holder of the table has committed.
+        """
+        tables = {key: modes for key in busy.keys if len(key) == TABLE_BYTES and (modes := needs.locks.get(key))}
+        tables = {key: modes for key, modes in tables.items() if not modes & NOWAIT}
+        if tables and isinstance(view := (yield from self.locks.acquire(tables)), ReadView) and not self.move_to(view):
+            raise serialization_failure(self.level)
+        return bool(tables)
 
     def _without_locks(
         self, statement: Transaction, answer: tuple[T] | SqlError, mark: int, written: Mapping[bytes, bytes | None]
@@ -349,6 +396,8 @@ class Coordinator:
     def _keep(self, statement: Transaction, needs: Needs, newest: ReadView | None, *, has_failed: bool) -> None:
         """Remember what COMMIT must validate."""
         self._keep_count(needs)
+        if not has_failed and not needs.loaded <= self._loaded:
+            self._load(needs.loaded - self._loaded, statement)
         if self.level is not Level.SERIALIZABLE:
             if not has_failed and (needs.rows or not needs.guard.is_implied_by(self._guards[-_GUARDS_COMPARED:])):
                 self._guards.append(needs.guard)
@@ -363,6 +412,13 @@ class Coordinator:
         self._room -= needs.rows
         if not needs.large <= self._large:  # Leave room for a few rows of other tables.
             self._large, self._room = self._large | needs.large, max(self._room, MAX_ROW_LOCKS // 16)
+
+    def _load(self, tables: Set[bytes], statement: Transaction) -> None:
+        known = shared_tables(self._committed_catalog(statement))
+        added = [each for table in sorted(tables) for each in own_keys(known[table][0], statement.writes)]
+        loads = self._loads or Guard(statement.version, ReadSet())
+        self._loads = replace(loads, predicates=[*loads.predicates, *added])
+        self._loaded, self._room = self._loaded | tables, max(self._room, MAX_ROW_LOCKS // 16)
 
     def _why_not(self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
         """The error of a statement whose rows have changed: a violated constraint if a new row explains it."""
@@ -382,8 +438,19 @@ class Coordinator:
     @property
     def needs_fences(self) -> bool:
         """Whether the entry cannot name its guards exactly, so that harmless writes of others would make it fail."""
-        guards = self._guards
+        guards = self._all_guards()
         return any(guard.predicates for guard in guards) or not ReadSet.fit([guard.reads for guard in guards])
+
+    def _all_guards(self) -> list[Guard]:
+        return self._guards if self._loads is None else [*self._guards, self._loads]
+
+    def check_duplicates(self) -> Steps[None]:
+        """After a conflict at COMMIT: raises `UniqueViolationError` if a load explains it; see `loads`."""
+        if self.level is not Level.SERIALIZABLE:
+            view = yield from open_view(OpenFreshView())
+            newest = Transaction(view)
+            newest.database = self.transaction.database
+            check_duplicates(self._all_guards(), self.transaction.writes, view, self._committed_catalog(newest))
 
     def validates_at_most(self, items: int) -> bool:
         """Whether the commit needs no fences, and validates at most this many keys and ranges."""
@@ -394,11 +461,16 @@ class Coordinator:
         )
 
     def final(self) -> Steps[Transaction]:
-        """The transaction as it is proposed: with one version and one read set. Raises `SerializationFailureError`."""
+        """The transaction as it is proposed: with one version and one read set.
+
+        Raises `SerializationFailureError`, or the error of `check_duplicates`.
+        """
         if not self._guards and self._schema is None:
             return self.transaction
         if self._final is None:
-            writes, guards = self.transaction.writes, self._guards
+            if self._loads is not None:  # The less is left to check, the sooner others can commit again.
+                self._check_loads((yield from open_view(OpenView(self.transaction.version))))
+            writes, guards = self.transaction.writes, self._all_guards()
             schema = self._schema if self._schema is not None and self._schema.locks(writes) else None
             fenced = [] if schema is None else [CATALOG]
             if self.needs_fences:
@@ -418,6 +490,7 @@ class Coordinator:
                 final.reads.add_all(self.transaction.reads)
             for guard in guards:
                 if not guard.holds(view):
+                    yield from self.check_duplicates()
                     raise serialization_failure(self.level)
                 final.reads.add_all(guard.reads)
                 for predicate in guard.predicates:
@@ -454,6 +527,40 @@ class Coordinator:
             writes.close()
             yield from fold(outcome.version)
         return outcome
+
+
+class _NewestView:
+    """Opens a fresh view when it is first called."""
+
+    __slots__ = ("_view",)
+
+    def __init__(self) -> None:
+        self._view: ReadView | None = None
+
+    def __call__(self) -> ReadView:
+        self._view = self._view or in_place(open_view(OpenFreshView()))
+        return self._view
+
+
+def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_failed: bool) -> Recheck | None:
+    """What the next run keeps of the statement's snapshot. With None it begins again, as if it had arrived later.
+
+    That is for functions, whose statements would each need a snapshot; for other definitions; for a row that is gone,
+    since it may have another key now; and for a changed row of a MERGE, since another clause may apply to it now.
+    """
+    notes, reads = statement.notes, needs.guard.reads
+    snapshot = statement.view if notes.recheck is None else notes.recheck.snapshot
+    if notes.statements > 1 or needs.changes_schema or needs.large:
+        return None
+    if newest.newest_exceeds(CATALOG, CATALOG_END, snapshot.version):
+        return None
+    for key in with_pauses(chain(reads.keys, reads.present)):
+        record = newest.tree.get(key) if key[:1] == ROWS else None
+        is_lost = record is not None and record[0] > snapshot.version and (record[1] is None or notes.is_merge)
+        if is_lost and snapshot.get(key) is not None:
+            return None
+    is_settled = not (has_failed or notes.is_explicit or notes.is_compound)
+    return notes.recheck or Recheck(snapshot, reads.keys if is_settled else None)
 
 
 def _answer(work: Callable[[Transaction], T], statement: Transaction) -> tuple[T] | SqlError:

@@ -8,7 +8,7 @@ statement's view. At COMMIT all are checked against the newest view, and the ent
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
@@ -37,14 +37,29 @@ class Guard(Frozen):
             pause_if_due()
             if conflict(view.tree, self.version, part) is not None:
                 return False
-        return not any(self._is_affected(view, predicate) for predicate in self.predicates)
+        return not any(any(self._changes(view, predicate)) for predicate in self.predicates)
 
     def is_implied_by(self, earlier: Sequence[Guard]) -> bool:
         """Whether it holds whenever one of these guards of older versions does."""
         return not self.predicates and (not self.reads or any(each.reads == self.reads for each in earlier))
 
-    def _is_affected(self, view: ReadView, predicate: Predicate) -> bool:
-        return view.newest_exceeds(predicate.low, predicate.high, self.version) and any(
-            version > self.version and predicate.matters(key, value)
-            for key, (version, value) in with_pauses(view.tree.scan(predicate.low, predicate.high))
-        )
+    def changed_keys(self, view: ReadView) -> Iterator[bytes]:
+        """The keys that have changed in a newer view, of those that it names and those that matter to a predicate."""
+        for key in with_pauses(self.reads.keys):
+            if (record := view.tree.get(key, False)) is not None and record[0] > self.version:
+                yield key
+        for predicate in self.predicates:
+            yield from self._changes(view, predicate)
+
+    def _changes(self, view: ReadView, predicate: Predicate) -> Iterator[bytes]:
+        """Only those parts of the range are read that have newer records."""
+        tree, since = view.tree, self.version
+        if not tree.newest_exceeds(predicate.low, predicate.high, since):
+            return
+        for low, high, _ in tree.twigs(predicate.low, predicate.high, 1):
+            pause_if_due()
+            for key, (version, value) in with_pauses(
+                tree.scan(low, high) if tree.newest_exceeds(low, high, since) else ()
+            ):
+                if version > since and predicate.matters(key, value):
+                    yield key

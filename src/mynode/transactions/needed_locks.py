@@ -7,6 +7,7 @@
 | found the parent of a foreign key   | FOR KEY SHARE            | ROW SHARE         |
 | any other guarded read of a key     | FOR SHARE                | ROW SHARE         |
 | FOR UPDATE and the like             | as it says               | ROW SHARE         |
+| looked for rows to change or lock   | none                     | as if it had some |
 | added an index                      | see `schema_locks`       | SHARE             |
 | added a foreign key or a trigger    | likewise                 | SHARE ROW EXCL.   |
 | changed a table's name, columns, id | likewise                 | ACCESS EXCLUSIVE  |
@@ -19,7 +20,8 @@ indexes not becoming garbage, and so survives a new index.
 Nobody else sees a temporary table or one that is not committed yet, so these need neither locks nor guards.
 
 The memory for locks and guards is bounded. Once a transaction has more than `limits.MAX_ROW_LOCKS` of them, the tables
-with the most become *large*: it locks each as a whole, EXCLUSIVE or SHARE, and guards it as a whole.
+with the most become *large*: it locks each as a whole, EXCLUSIVE or SHARE, and guards it as a whole. A table into
+which it only inserts becomes *loaded* instead; see `loads`.
 """
 
 from __future__ import annotations
@@ -74,6 +76,7 @@ class Needs(Frozen):
         definitions: what must be unchanged only when they are granted.
         changes_schema: whether it changes the schema in a way that concerns others.
         large: the large tables that it uses, by the keys of their locks.
+        loaded: the loaded tables into which it inserts, likewise.
         rows: how many keys and ranges of the other tables the guard has.
     """
 
@@ -82,7 +85,18 @@ class Needs(Frozen):
     definitions: Guard
     changes_schema: bool
     large: Set[bytes]
+    loaded: Set[bytes]
     rows: int
+
+    def with_tables_at_once(self) -> Locks:
+        """The locks, with NOWAIT for those on tables that go with locks on rows."""
+        locks = self.locks.copy()
+        for key, modes in self.locks.items():
+            if len(key) != TABLE_BYTES:
+                break
+            if not modes & ~(ROW_SHARE | ROW_EXCLUSIVE):
+                locks[key] |= NOWAIT
+        return locks
 
 
 def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
@@ -105,6 +119,7 @@ def needs_of(
     *,
     escalates: bool = False,
     large: Set[bytes] = frozenset(),
+    loaded: Set[bytes] = frozenset(),
     room: int = MAX_ROW_LOCKS,
 ) -> Needs:
     """The locks and the guard of a statement that has run.
@@ -114,7 +129,7 @@ def needs_of(
         committed: the catalog without the changes of its transaction.
         held: the transaction's locks so far.
         escalates: lock whole tables instead of rows.
-        large: the tables that are large already.
+        large, loaded: the tables that are large, or loaded, already.
         room: for how many more rows the transaction may have locks and guards.
     """
     known, notes = shared_tables(committed), statement.notes
@@ -136,19 +151,27 @@ def needs_of(
             if is_of_table(low):
                 tables.setdefault(table_of(low), ROW_SHARE)
         in_whole = dict.fromkeys(guarded.whole, FOR_SHARE) | in_whole
+        for table, modes in notes.intents.items():
+            if table in known and known[table][0].partitioning is None:
+                tables[table] = tables.get(table, 0) | modes
     on_schema = schema_locks_of(statement.view, records.items()) if records else {}
     checked = set()  # Nobody can write these tables, and the statement has only read their rows.
     for table, modes in _changed_tables(records, known).items() if on_schema else ():
         if modes != ACCESS_SHARE and tables.get(table) != ROW_EXCLUSIVE and not notes.is_explicit:
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
-    if in_whole or len(rows) > room:
+    loads: Set[bytes] = frozenset()
+    if loaded or in_whole or len(rows) > room:
+        inserted = set() if records else _only_inserted(statement, rows, tables, known, max(room, 0)) - large
         counts = Counter(filter(known.__contains__, map(table_of, with_pauses(rows))))
-        large = large | in_whole.keys()
-        large |= crowded(Counter({table: counts[table] for table in counts.keys() - large}), max(room, 0))
+        grown = large | in_whole.keys() | (loaded & inserted)
+        grown |= crowded(Counter({table: counts[table] for table in counts.keys() - grown}), max(room, 0))
+        large, loads = grown - inserted, grown & inserted
+        if loads:
+            rows = {key: modes for key, modes in rows.items() if modes & FOR_KEY_SHARE or table_of(key) not in loads}
     reads, predicates = ReadSet(is_exact=True), notes.predicates
     if guarded is not None:
-        _add_rows(reads, guarded, known, large)
+        _add_rows(reads, guarded, known, large | loads if loads else large)
         predicates = [each for each in predicates if (table := table_of(each.low)) in known and table not in large]
     rows = _row_locks(rows, known, tables, reads, large, escalates=escalates)
     count = len(reads) + len(predicates)
@@ -175,7 +198,23 @@ def needs_of(
         if not whole or table_of(key) not in whole:
             locks[key] = rows[key]
     guard = Guard(statement.version, reads, predicates)
-    return Needs(locks, guard, Guard(statement.version, definitions), bool(on_schema), large, count)
+    return Needs(locks, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
+
+
+def _only_inserted(
+    statement: Transaction, rows: Locks, tables: Locks, known: Mapping[bytes, tuple[Table, bytes]], room: int
+) -> set[bytes]:
+    """The tables of which the statement needs only that its new keys are free, and that a few rows stay."""
+    notes = statement.notes
+    if statement.records_searches or notes.intents or notes.is_explicit:
+        return set()
+    staying = Counter([table_of(key) for key, modes in rows.items() if modes & FOR_KEY_SHARE])
+    return {
+        table
+        for table, modes in tables.items()
+        if modes & ROW_EXCLUSIVE and table in known and staying[table] <= room
+        if not notes.whole.get(table, 0) & _SHARED and not any(index.operators for index in known[table][0].indexes)
+    }
 
 
 def _add_rows(guarded: ReadSet, reads: ReadSet, known: Container[bytes], large: Container[bytes]) -> None:

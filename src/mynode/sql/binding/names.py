@@ -19,8 +19,10 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
     WrongObjectTypeError,
 )
+from mynode.mvcc.locks import Locks, Modes
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.keys import row_prefix
 from mynode.relation.names import (
     PUBLIC,
     RelationKey,
@@ -74,7 +76,7 @@ class TableNames:
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
-        locked: the keys of the tables whose rows FOR UPDATE locks.
+        locked: the tables in which it looks for rows to change or to lock; see `LockNotes.intents`.
         named: the relations in the text of the statement, without those in the queries of views. Their keys are
             as in `ViewUse.written`.
         notices: notices for the client, sent when the statement is done.
@@ -105,7 +107,7 @@ class TableNames:
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
-        self.locked: set[RelationKey] = set()
+        self.locked: Locks = {}
         self.named: dict[str, Table | View | Sequence] = {}
         self.notices: list[Notice] = []
         self.needs: dict[tuple[int, str, int | None], Need] = {}
@@ -128,6 +130,11 @@ class TableNames:
     def may_have_policies(self) -> bool:
         """Whether row-level security can apply to any table of the statement."""
         return self.catalog.has_row_security and not self.only_defines
+
+    def intend(self, modes: Modes, table: Table) -> None:
+        """Note that the statement needs these modes on the table, even if it finds no rows there."""
+        key = row_prefix(table.id)
+        self.locked[key] = self.locked.get(key, 0) | modes
 
     def need(self, privilege: str, on: Object | UserType) -> None:
         """Note that the statement needs a privilege on an object, and USAGE on its schema."""

@@ -523,7 +523,7 @@ class Builder:
         give = _given(node)
         if path is None:
             table = scan(rows, None, whole((rows.low, rows.high)), give)
-            return table if node.search is None else inverted.searched(rows, node.search, table, with_key=give.with_key)
+            return table if node.search is None else inverted.searched(rows, node.search, table, give)
         match node.access:
             case plan.FullScan():
                 return scan(rows, path, whole(path.limits), give)
@@ -745,8 +745,10 @@ def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
 
 
 def _given(node: plan.Scan) -> Given:
-    decoder = scan_decoder(node.table, node.unused)
-    return Given(reverse=node.reverse, with_key=node.key is not None, bare=node.bare, decoder=decoder)
+    decoder, with_key = scan_decoder(node.table, node.unused), node.key is not None
+    return Given(
+        reverse=node.reverse, with_key=with_key, is_locked=with_key and node.is_locked, bare=node.bare, decoder=decoder
+    )
 
 
 def _computed(node: plan.Filter | plan.Project) -> RowsFunction:

@@ -29,11 +29,13 @@ class Given(Frozen):
     Attributes:
         reverse: in the reverse order of the path.
         with_key: with the row's key as an additional last value.
+        is_locked: the statement changes or locks them. They have their keys.
         bare: without values, so that an index scan does not read the rows.
     """
 
     reverse: bool
     with_key: bool
+    is_locked: bool
     bare: bool
     decoder: Decoder
 
@@ -44,7 +46,7 @@ def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         low, high = limits(context)
         if low < high:
-            yield from _between(rows, path, low, high, give, context.transaction.for_search())
+            yield from _between(rows, path, low, high, give, context.transaction.for_scan(is_locked=give.is_locked))
 
     return run
 
@@ -77,7 +79,16 @@ def _between(
     for keys, values in runs:
         pause_if_due()
         batch: list[Row] = [()] * len(keys) if give.bare else values if arrange is None else list(map(arrange, values))
-        yield [(*row, key) for row, key in zip(batch, keys, strict=True)] if give.with_key else batch
+        if give.with_key:
+            batch = [(*row, key) for row, key in zip(batch, keys, strict=True)]
+        yield rechecked(batch, transaction) if give.is_locked else batch
+
+
+def rechecked(batch: list[Row], transaction: Transaction) -> list[Row]:
+    """Those of the rows, with their keys, that the statement may change or lock; see `mvcc.recheck`."""
+    if (recheck := transaction.notes.recheck) is None:
+        return batch
+    return [row for row in batch if isinstance(key := row[-1], bytes) and recheck.admits(key, transaction.view)]
 
 
 def whole(limits: KeyLimits) -> Limits:
@@ -149,8 +160,9 @@ def key_points(
         return _single_rows(_finder(rows, path, give), wanted)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        transaction = context.transaction.for_scan(is_locked=give.is_locked)
         for prefix in wanted(context):
-            yield from _between(rows, path, prefix, prefix + ABOVE, give, context.transaction.for_search())
+            yield from _between(rows, path, prefix, prefix + ABOVE, give, transaction)
 
     return run
 
@@ -158,7 +170,7 @@ def key_points(
 def row_at(rows: TableRows, path: AccessPath, key: Keys, give: Given) -> RowsOf:
     """The row with a full key of a unique path, as a list with at most one row."""
     wanted, find = _wanted(rows, path, key, len(path.columns), (), give), _finder(rows, path, give)
-    return lambda context: find(context.transaction.for_search(), wanted(context))
+    return lambda context: find(context.transaction, wanted(context))
 
 
 def _wanted(
@@ -179,21 +191,23 @@ def _wanted(
 
 def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transaction, Sequence[bytes]], list[Row]]:
     """A function that returns the existing rows for full keys of a unique path."""
-    decode, with_key = rows.decode, give.with_key
+    decode, with_key, is_locked = rows.decode, give.with_key, give.is_locked
 
     def by_primary_key(transaction: Transaction, keys: Sequence[bytes]) -> list[Row]:
-        get = transaction.get
+        get = transaction.for_scan(is_locked=is_locked).get
         found: list[Row] = []
         for key in keys:
             record = get(key)
             if record is not None:
                 row = decode(record)
                 found.append((*row, key) if with_key else row)
-        return found
+        return rechecked(found, transaction) if is_locked else found
 
     def by_index(transaction: Transaction, keys: Sequence[bytes]) -> list[Row]:
-        items = [item for key in keys if (item := path.find(transaction, key)) is not None]
-        return [(*decode(record), key) if with_key else decode(record) for key, record in items]
+        search = transaction.for_scan(is_locked=is_locked)
+        items = [item for key in keys if (item := path.find(search, key)) is not None]
+        found = [(*decode(record), key) if with_key else decode(record) for key, record in items]
+        return rechecked(found, transaction) if is_locked else found
 
     return by_primary_key if path.is_primary else by_index
 
@@ -205,6 +219,6 @@ def _single_rows(
         keys = wanted(context)
         for start in range(0, len(keys), ROWS_PER_BATCH):
             pause_if_due()
-            yield find(context.transaction.for_search(), keys[start : start + ROWS_PER_BATCH])
+            yield find(context.transaction, keys[start : start + ROWS_PER_BATCH])
 
     return run

@@ -57,6 +57,7 @@ def merged(changes: Sequence[Step]) -> Execute:
     def run(context: ExecutionContext) -> Execution:
         yield from ()
         _begin(context)
+        context.transaction.notes.is_merge = True
         count = sum(_finished(step, context)[1].rows_affected for step in changes)
         _settle(context)
         return Completion(f"MERGE {count}", count)
@@ -112,7 +113,7 @@ def _finished(step: Step, context: ExecutionContext) -> tuple[KeptBatches, Compl
 
 def _begin(context: ExecutionContext) -> None:
     context.before = context.transaction.at_present()
-    context.unsettled = []
+    context.unsettled, context.transaction.notes.is_compound = [], True
 
 
 def _settle(context: ExecutionContext) -> None:

@@ -14,10 +14,11 @@ from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.scan import Given, rechecked
 from mynode.values.types import Row
 
 
-def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, *, with_key: bool) -> Batches:
+def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, give: Given) -> Batches:
     """The candidates. If the values allow all rows, as in `tags @> '{}'`, `whole_table` reads them."""
     table = rows.table
     prefixes = {name: index_prefix(table.id, index.id) for name in node.indexes if (index := table.index(name))}
@@ -26,7 +27,7 @@ def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, *, w
     values = Compiler().values(node.values)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        transaction = context.transaction.for_search()
+        transaction = context.transaction.for_scan(is_locked=give.is_locked)
         search: Search = node.search(iter(values(context)), prefixes, context)
         if search.size(transaction) == inf:
             yield from whole_table(context)
@@ -37,8 +38,8 @@ def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, *, w
             for key in keys:
                 pause_if_due()
                 if (record := transaction.get(key)) is not None:  # The statement may have deleted the row.
-                    batch.append((*rows.decode(record), key) if with_key else rows.decode(record))
-            yield batch
+                    batch.append((*rows.decode(record), key) if give.with_key else rows.decode(record))
+            yield rechecked(batch, transaction) if give.is_locked else batch
             if not transaction.notes.reads_exactly:  # Each batch doubles, so that a LIMIT reads few unused rows.
                 step = min(2 * step, ROWS_PER_BATCH)
 

@@ -43,7 +43,10 @@ class TreeReference(Reference):
         return f"{name}{keys.index(self.parent.table.key) or ''}", top.table.name
 
     def has_parent(self, transaction: Transaction, values: Row) -> bool:
-        """The row can be in any partition of the referenced table."""
+        """The row can be in any partition of the referenced table.
+
+        As in PostgreSQL, REPEATABLE READ then also finds a row that is newer than its view.
+        """
         if self._root.is_leaf:
             return super().has_parent(transaction, values)
         given = dict(zip(self.foreign_key.referenced, values, strict=True))
@@ -53,7 +56,10 @@ class TreeReference(Reference):
         if leaf not in self._leaves:
             self._leaves[leaf] = Reference(self.foreign_key, self.child, TableRows(leaf.table))
         read_definition(leaf.table, transaction)
-        return self._leaves[leaf].has_parent(transaction, values)
+        has_parent, open_newest = self._leaves[leaf].has_parent, transaction.notes.open_newest
+        if has_parent(transaction, values):
+            return True
+        return open_newest is not None and has_parent(transaction.on_view(open_newest()), values)
 
 
 def referenced_leaves(

@@ -166,7 +166,8 @@ class PartitionScans:
         """Its rows have the columns of the scan."""
         if leaf not in self._plans:
             scan = self._scan
-            own = plan.Scan(leaf.table, tuple(self._columns[each.name] for each in leaf.table.columns), scan.key)
+            columns = tuple(self._columns[each.name] for each in leaf.table.columns)
+            own = plan.Scan(leaf.table, columns, scan.key, is_locked=scan.is_locked)
             rows = self._in_order(own, leaf) if scan.is_ordered else self._searched(own)
             if rows.columns != scan.columns:
                 values = [

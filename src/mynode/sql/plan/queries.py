@@ -197,6 +197,7 @@ class Scan:
         unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
         computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
         search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
+        is_locked: whether the statement changes or locks the rows; see `mvcc.recheck`.
         partitions: reads the rows of a partitioned table. It is set after the optimizer.
     """
 
@@ -214,6 +215,7 @@ class Scan:
     unused: frozenset[int] = field(default=frozenset(), compare=False)
     computed: tuple[ComputedPath, ...] = field(default=(), compare=False)
     search: IndexSearch | None = None
+    is_locked: bool = False
     partitions: PartitionScans | None = field(default=None, compare=False)
 
     @property

@@ -21,6 +21,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     WrongObjectTypeError,
 )
+from mynode.mvcc.locks import ROW_EXCLUSIVE
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
@@ -248,6 +249,7 @@ class ChangePlanner:
     def _on_conflict(self, target: Target, clause: ast.OnConflict) -> plan.OnConflict:
         table, name = target.with_defaults, target.name
         names = arbiters(table, clause)
+        self._tables.intend(ROW_EXCLUSIVE, table)
         if clause.update is None:
             return plan.OnConflict(names, None, clause)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
@@ -375,7 +377,8 @@ class ChangePlanner:
         if where is not None or statement.returning or _reads_columns(statement):
             target.need(SELECT)
         columns = self._ids.of_table(table, name)
-        scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False))
+        scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False), is_locked=True)
+        self._tables.intend(ROW_EXCLUSIVE, table)
         node = (
             named_rows(scan, target.table_name)
             if table.id != NO_ID

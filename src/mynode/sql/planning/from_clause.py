@@ -248,7 +248,7 @@ class FromPlanner:
         if table.partitioning is not None:
             marker = self._ids.column(ROW_KEY, BYTEA, nullable=True)
             row_key = row_key and marker
-        scan = plan.Scan(table, self._ids.of_table(table, name), marker or row_key)
+        scan = plan.Scan(table, self._ids.of_table(table, name), marker or row_key, is_locked=bool(self._locking))
         bound = self._tables.bound(reference.table)
         if bound is None:
             columns = called(scan.table_columns, name, reference.columns)

@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedTableError, WrongObjectTypeError
-from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, TABLE_MODES
+from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, ROW_SHARE, TABLE_MODES
 from mynode.relation.roles import INSERT, SELECT, UPDATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -111,7 +111,7 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
             table = next(table for table in tables.used.values() if FIRST_ID + table.id == source.oid)
             if table.query is not None:
                 raise WrongObjectTypeError(f'cannot lock rows in materialized view "{table.name}"')
-            tables.locked.add(table.key)
+            tables.intend(ROW_SHARE, table)
             tables.need(UPDATE, table)  # Otherwise a reader could keep writers waiting.
             mode = max((clause.mode for clause in clauses), key=ROW_MODES.__getitem__)
             wait = max((clause.wait for clause in clauses), key=list(ast.LockWait).index)

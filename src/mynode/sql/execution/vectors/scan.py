@@ -52,7 +52,7 @@ class ColumnScan:
 
     def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
-        transaction, began = context.transaction.for_search(), COLUMN_CACHE.now()
+        transaction, began = context.transaction.for_scan(), COLUMN_CACHE.now()
         for stretch in stretches(transaction, *limits) if limits[0] < limits[1] else ():
             pause_if_due()
             if transaction.record_reads:
