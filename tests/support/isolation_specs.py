@@ -54,7 +54,7 @@ NEEDS = {
     "deadlock-parallel": "parallel query",
 }
 """The specs that use features which MyNode lacks."""
-INTENDED = "eval-plan-qual-trigger", "fk-snapshot", "insert-conflict-do-update-3", "merge-insert-update"
+INTENDED = ("eval-plan-qual-trigger",)
 """docs/transactions.md says why these differ."""
 
 TIMEOUT_S = 60
