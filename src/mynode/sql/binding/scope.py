@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from difflib import get_close_matches
 from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
+from mynode.base.spelling import nearest
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
 from mynode.relation.names import RelationKey, name_of
 from mynode.relation.schema import Table
@@ -187,5 +187,5 @@ class Scope(Frozen):
 
     def _hint(self, name: str) -> str | None:
         names = {column.name: column for column in self.columns()}
-        near = get_close_matches(name, names, 1, cutoff=0.5)
+        near = nearest(name, names, 0.5)
         return f'Perhaps you meant to reference the column "{names[near[0]].source}.{near[0]}".' if near else None

@@ -17,7 +17,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LateModule
+from mynode.base.process.imports import LateModule, late_import
 from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
@@ -37,7 +37,6 @@ from mynode.sql.execution import (
     set_operations,
     subqueries,
 )
-from mynode.sql.execution.access_changes import change_access
 from mynode.sql.execution.analyze import analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import (
@@ -200,6 +199,8 @@ class Builder:
             case plan.SetConstraints():
                 return schema_changes.set_constraints(node)
             case plan.ChangeAccess(statement):
+                with late_import("roles and privileges"):
+                    from mynode.sql.execution.access_changes import change_access
                 return change_access(statement)
             case plan.Notify(channel, payload):
                 return operators.notifying(channel, payload)
