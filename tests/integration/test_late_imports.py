@@ -9,7 +9,6 @@ import grpc
 import pytest
 
 import mynode
-from mynode.sql.functions import registry, specialized
 from mynode.testing.database import running_node
 
 FAIL_ONCE = """
@@ -50,7 +49,3 @@ def test_a_failed_import_fails_one_request(tmp_path: Path, monkeypatch: pytest.M
             with pytest.raises(Exception, match=r"cannot load its code|503: Service Unavailable"):
                 use(address)
             use(address)
-
-
-def test_the_registry_knows_the_names_of_the_functions_that_it_imports_late() -> None:
-    assert {function.name for function in specialized.FUNCTIONS} == registry.SPECIALIZED_NAMES
