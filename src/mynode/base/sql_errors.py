@@ -520,6 +520,12 @@ class InvalidCatalogNameError(SqlError):
     sqlstate = "3D000"
 
 
+class InvalidCursorStateError(SqlError):
+    """WHERE CURRENT OF names a cursor that is not on a row of the table."""
+
+    sqlstate = "24000"
+
+
 class InvalidCursorNameError(SqlError):
     """No cursor or portal has this name."""
 

@@ -9,6 +9,7 @@ next row, whose line is known.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -16,7 +17,7 @@ from itertools import chain, islice
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError, QueryCanceledError
-from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES
+from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
@@ -35,12 +36,18 @@ from mynode.values.sizes import has_long_value
 from mynode.values.types import Category
 
 ROWS_AT_ONCE: Final = 1_024
+_IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
 _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 """While the client sends data, its transaction is not idle."""
 DEFER_REFERENCES: Final = "SET CONSTRAINTS FOR COPY DEFERRED"
 CHECK_REFERENCES: Final = "SET CONSTRAINTS FOR COPY IMMEDIATE"
 """These surround the INSERTs, so that a row can refer to a later one; see `sql.execution.deferral`."""
+
+
+def is_copy(sql: str) -> bool:
+    """Whether the statement is a COPY. Other statements are ruled out quickly."""
+    return len(sql) <= MAX_STATEMENT_BYTES and _IS_COPY.match(sql) is not None
 
 
 class Copying:

@@ -113,6 +113,7 @@ class Catalog:
         has_row_security: whether any table has. Only then does a plan depend on who runs it.
         internal_tables: those that hold large objects, by name. They are not among `tables`.
         present: in a query of the past, the newest catalog, whose policies also apply.
+        is_sandbox: it has only the copies with which an index computes its entries.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -130,6 +131,7 @@ class Catalog:
     has_row_security: bool = False
     internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
+    is_sandbox: bool = False
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property

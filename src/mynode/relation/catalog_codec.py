@@ -32,10 +32,11 @@ have triggers (`routines`). Schemas and databases can have default_grants (creat
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
-Indexes can have operators and may_defer.
+Indexes can have operators, may_defer and routine_copies.
 Tables can have partitioning (strategy, keys, revision) and partition (parent, kinds, values).
 Tables can have materialized (the fields of a view), unpopulated, row_security, forces_row_security and policies (id,
 name, command, permissive, roles, the fields of two views or nil, comment). Views can have defaults (one per column).
+Views and composite types can have column_comments (one per column).
 These fields are written only once all nodes know them (`base.versions`).
 """
 
@@ -174,7 +175,18 @@ def _view_fields(view: View) -> _Fields:
         fields["triggers"] = encode_triggers(view.triggers)
     if any(column.default for column in view.columns):
         fields["defaults"] = [column.default for column in view.columns]
-    return _commented(fields, view) | _access(view)
+    return _commented(fields, view) | _access(view) | _column_comments(view.columns)
+
+
+def _column_comments(columns: tuple[ViewColumn, ...]) -> _Fields:
+    comments = [column.comment for column in columns]
+    return {"column_comments": comments} if any(comments) else {}
+
+
+def _with_comments(columns: tuple[ViewColumn, ...], comments: tuple[str | None, ...] | None) -> tuple[ViewColumn, ...]:
+    if comments is None:
+        return columns
+    return tuple(replace(column, comment=comment) for column, comment in zip(columns, comments, strict=True))
 
 
 def _decode_view(fields: _Fields) -> View:
@@ -186,7 +198,7 @@ def _decode_view(fields: _Fields) -> View:
     uses = tuple(ViewUse(*use) for use in fields["uses"])
     return View(
         fields["name"],
-        columns,
+        _with_comments(columns, fields.get("column_comments")),
         fields["query"],
         uses,
         fields.get("comment"),
@@ -293,6 +305,7 @@ def _encode_user_type(type_: UserType) -> _Fields:
             (each.name, _encode_type(each.type), *([_encode_user_type(each.domain)] if each.domain else []))
             for each in type_.attributes
         ]
+        fields |= _column_comments(type_.attributes)
     checks = [
         (check.name, check.condition, *((check.comment, check.not_valid) if check.comment or check.not_valid else ()))
         for check in type_.checks
@@ -308,6 +321,7 @@ def _decode_user_type(fields: _Fields) -> UserType:
         ViewColumn(name, _decode_type(type_), _decode_user_type(domain[0]) if domain else None)
         for name, type_, *domain in fields.get("attributes", ())
     )
+    attributes = _with_comments(attributes, fields.pop("column_comments", None))
     found = UserType(
         **{**fields, "attributes": attributes, "type": _decode_type(fields["type"]), "checks": checks, "base": base}
     )
@@ -555,6 +569,7 @@ def _encode_index(index: Index) -> _Fields:
             "inverted": index.is_inverted,
             "operators": index.operators,
             "may_defer": index.may_defer,
+            "routine_copies": index.routine_copies,
             "searched_with": encode_additions(index.searched_with),
         },
         required=("id",),
@@ -581,6 +596,7 @@ def _decode_index(fields: _Fields) -> Index:
         is_inverted=fields.get("inverted", False),
         operators=fields.get("operators", ()),
         may_defer=fields.get("may_defer", False),
+        routine_copies=fields.get("routine_copies", b""),
         searched_with=decode_additions(fields.get("searched_with")),
     )
 

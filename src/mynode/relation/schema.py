@@ -183,6 +183,7 @@ class Index(Frozen):
         operators: for an exclusion constraint or an index of ranges, the operator of each column (`interval_index`).
             Such an index counts as inverted, because it can only be searched.
         may_defer: the exclusion constraint is DEFERRABLE.
+        routine_copies: like `searched_with`, for user-defined functions (`mynode.sql.routines.indexed`).
     """
 
     id: int
@@ -204,6 +205,7 @@ class Index(Frozen):
     searched_with: Additions = NO_ADDITIONS
     operators: tuple[str, ...] = ()
     may_defer: bool = False
+    routine_copies: bytes = b""
 
     @property
     def deferrable(self) -> bool:
@@ -432,6 +434,7 @@ class ViewColumn(Frozen):
     type: SqlType
     domain: UserType | None = None
     default: str | None = None
+    comment: str | None = None
 
 
 class ViewUse(Frozen):

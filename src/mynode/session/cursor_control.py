@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import assert_never
 
@@ -53,7 +54,12 @@ class CursorControl:
         self._cursors.check_free(control.name)
         query, block = query_of(parsed, control), self._data.block
         if block is not None:
+            with_keys = isinstance(control.query.body, ast.Select) and bool(control.query.locking)
+            if with_keys:  # The text is the plan's key, and Describe plans the query without them.
+                query = replace(query, text=f"{query.text}\n-- with keys", ast=replace(control.query, with_keys=True))
             cursor = yield from self._open(request, query, block)
+            if with_keys:
+                cursor.hide_keys()
             cursor.holds, cursor.scrolls = control.holds, control.scrolls
             self._cursors.add(control.name, cursor, savepoints=block.savepoints)
             return
@@ -98,5 +104,5 @@ def _fetched(cursor: Cursor, start: FetchFrom, count: int | None, command: str) 
     for batch in cursor.fetch(start, count):
         rows += len(batch)
         if command != "MOVE":
-            yield batch
+            yield [row[:-1] for row in batch] if cursor.has_keys else batch
     return Completion(f"{command} {rows}", rows)

@@ -48,6 +48,7 @@ class Cursor:
         columns: the columns of its rows.
         holds: WITH HOLD: it must survive its transaction, for which `keep_all` reads all rows at COMMIT.
         scrolls: whether FETCH can go backwards; None: as long as this costs little memory.
+        has_keys: its rows have a last value beyond `columns`; see `ast.Query.with_keys`.
 
     Invariants: rows are numbered from 1. `_kept` contains the rows after number `_passed` that were read from the
     query. The position is 0 before the first row, and the number of rows + 1 after the last.
@@ -61,13 +62,14 @@ class Cursor:
         "_position",
         "_run",
         "columns",
+        "has_keys",
         "holds",
         "scrolls",
     )
 
     def __init__(self, run: Execution, columns: Sequence[ColumnInfo], memory: Memory) -> None:
         self.columns = tuple(columns)
-        self.holds = False
+        self.holds = self.has_keys = False
         self.scrolls: bool | None = False
         self._run: Execution | None = run
         self._memory = memory
@@ -98,6 +100,18 @@ class Cursor:
         """Read all rows, so that the cursor no longer needs a view. Raises the errors of the query and of a `Spool`."""
         while self._take():
             pause_if_due()
+
+    def hide_keys(self) -> None:
+        """The last column is that of `ast.Query.with_keys`."""
+        self.columns, self.has_keys = self.columns[:-1], True
+
+    def current_keys(self) -> Row | None:
+        """The keys of the row at the position, for WHERE CURRENT OF; None if there is no such row."""
+        if not self.has_keys:
+            return ()
+        at = self._position - self._passed - 1
+        keys = self._kept[at][-1] if 0 <= at < len(self._kept) else None
+        return keys if isinstance(keys, tuple) else None
 
     # --- FETCH -------------------------------------------------------------------------------------------------------
 

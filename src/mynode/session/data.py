@@ -73,6 +73,7 @@ from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allow
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
+from mynode.values.infinite_times import ALL_UPGRADED
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
@@ -214,6 +215,7 @@ class SessionData:
 
     def set_variables(self) -> None:
         """Set the context variables through which the SQL engine sees the session's settings."""
+        ALL_UPGRADED.set(self.backend.all_upgraded)
         use_identity(self.identity)
         use_session_zone(self.time_zone)
         use_interval_style(self.interval_style)
@@ -270,6 +272,10 @@ class SessionData:
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
         return name in self.cursors
+
+    def current_keys(self, name: str) -> Row | None:
+        """See `SessionSettings.current_keys`."""
+        return self.cursors.find(name).current_keys()
 
     def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: list[Row]) -> None:
         """Take over a cursor that a function has opened. An earlier run of the statement may have left the same one."""

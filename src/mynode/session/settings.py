@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
+from difflib import get_close_matches
 from functools import cached_property
 from typing import Final
 
@@ -27,7 +28,6 @@ from mynode.base.limits import (
     TEMPORARY_FILE_BYTES,
     WORK_BYTES,
 )
-from mynode.base.spelling import nearest
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
     InvalidParameterValueError,
@@ -304,7 +304,7 @@ def find_setting(name: str, position: int | None) -> Setting:
         return found
     if "." in name and len(name.encode()) <= 2 * MAX_IDENTIFIER_BYTES:
         return _OF_APPLICATIONS
-    near = nearest(name, SETTINGS)
+    near = get_close_matches(name, SETTINGS, 1)
     raise UndefinedSettingError(
         f'unrecognized configuration parameter "{name}"',
         position=position,

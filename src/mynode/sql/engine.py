@@ -526,6 +526,8 @@ def _plan(
         execute = with_dependents(execute, parsed.ast, node, catalog)
         if isinstance(node, plan.SchemaPlan):
             execute = refusing_new_forms(execute)
+        if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
+            execute = routines.with_rebuilt_indexes(execute, catalog)
         if builder.uses_routines:
             execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
     except RecursionError:

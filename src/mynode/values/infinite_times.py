@@ -7,10 +7,16 @@ infinite time fails clearly, instead of computing with the year 9999.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextvars import ContextVar
 from datetime import UTC, date, datetime, timedelta, tzinfo
-from typing import Any, Final, NoReturn
+from typing import Any, Final, NoReturn, TypeVar
 
-from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.base.sql_errors import DatetimeOverflowError, FeatureNotSupportedError
+
+T = TypeVar("T")
+
+ALL_UPGRADED: Final[ContextVar[Callable[[], bool]]] = ContextVar("whether all nodes read them", default=lambda: True)
 
 
 def _refuse(*_: object, **__: object) -> NoReturn:
@@ -113,6 +119,16 @@ def infinite_date(sign: int) -> InfiniteDate:
 def infinite_timestamp(sign: int, aware: bool) -> InfiniteTimestamp:
     """Like `infinite_date`. `aware`: with a time zone."""
     return _TIMESTAMPS[sign, aware]
+
+
+def admitted(value: T) -> T:
+    """An infinite value that enters a statement. Raises `FeatureNotSupportedError` while a node could not read it."""
+    if not ALL_UPGRADED.get()():
+        raise FeatureNotSupportedError(
+            "infinite dates and timestamps cannot be used until all nodes are upgraded",
+            hint="Finish the upgrade, then try again.",
+        )
+    return value
 
 
 def extreme(value: Infinite, bits: int) -> int:

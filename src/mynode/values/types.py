@@ -401,7 +401,7 @@ _NAMES: Final = {
     TIMETZ: ("TIME WITH TIME ZONE", "TIMETZ"),
     INTERVAL: ("INTERVAL",),
     UUID: ("UUID",),
-    OID: ("OID",),
+    OID: ("OID", "XID"),
     INET: ("INET",),
     CIDR: ("CIDR",),
     MACADDR: ("MACADDR",),
@@ -415,6 +415,7 @@ _NAMES: Final = {
 }
 _BY_NAME: Final = {name: sql_type for sql_type, names in _NAMES.items() for name in names}
 _BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGISTERED, *VECTORS, UNKNOWN, VOID)}
+_BY_OID[28] = OID  # `xid`, as which drivers send a row's `xmin`
 _VARCHAR: Final = frozenset(("VARCHAR", "CHARACTER VARYING", "CHAR VARYING"))
 _CHAR: Final = frozenset(("CHAR", "CHARACTER"))
 _TEXT_FORM: Final = re.compile(
@@ -641,6 +642,10 @@ TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))
 # --- Python values ---------------------------------------------------------------------------------------------------
 
 
+class _AwareInfinite(InfiniteTimestamp):
+    """Like `AwareDatetime`, for infinite values."""
+
+
 class AwareDatetime(datetime):
     """Represents a datetime with a time zone in `python_types`. No value has this class."""
 
@@ -672,6 +677,7 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     datetime: TIMESTAMP,
     InfiniteTimestamp: TIMESTAMP,
     AwareDatetime: TIMESTAMPTZ,
+    _AwareInfinite: TIMESTAMPTZ,
     time: TIME,
     ZonedTime: TIMETZ,
     Interval: INTERVAL,
@@ -700,10 +706,21 @@ def python_types(values: Sequence[Value]) -> tuple[type, ...]:
 
 def _python_type(value: Value) -> type:
     if isinstance(value, datetime) and value.tzinfo is not None:
-        return AwareDatetime
+        return _AwareInfinite if type(value) is InfiniteTimestamp else AwareDatetime
     if type(value) is int and not -MAX_INTEGER <= value <= MAX_INTEGER:
         return WideInteger
     return _class_of_arrays(_type_of_elements(value)) if type(value) is tuple else type(value)
+
+
+_WIDER: Final[tuple[tuple[type, set[type]], ...]] = (
+    (WideInteger, {int}),
+    (Decimal, {int, WideInteger}),
+    (float, {int, WideInteger, Decimal}),
+    (InfiniteDate, {date}),
+    (InfiniteTimestamp, {datetime}),
+    (_AwareInfinite, {AwareDatetime}),
+)
+"""The class of an array's elements, and the other classes that can be among them."""
 
 
 def _type_of_elements(array: tuple[Value, ...]) -> type:
@@ -716,7 +733,7 @@ def _type_of_elements(array: tuple[Value, ...]) -> type:
         return str
     if len(types) == 1:
         return types.pop()
-    for wide, others in ((WideInteger, {int}), (Decimal, {int, WideInteger}), (float, {int, WideInteger, Decimal})):
+    for wide, others in _WIDER:
         if types <= {wide, *others}:
             return wide
     names = ", ".join(sorted(type_.__name__ for type_ in types))

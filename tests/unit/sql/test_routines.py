@@ -143,6 +143,19 @@ def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
     assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
 
 
+def test_no_infinite_time_is_stored_while_old_nodes_run(database):
+    session = database.session()
+    session.execute("CREATE TABLE t (day date, at timestamptz)")
+    infinite = session.execute("SELECT 'infinity'::date, '-infinity'::timestamptz")[0]
+    database.registry.backends.all_upgraded = lambda: False
+    assert sqlstate(session, "INSERT INTO t VALUES ('infinity')") == "0A000"
+    assert sqlstate(session, "INSERT INTO t VALUES (NULL, to_timestamp('infinity'::float))") == "0A000"
+    assert sqlstate(session, "ALTER TABLE t ADD CHECK (day < 'infinity')") == "0A000"
+    for values in ((infinite[0], None), (None, infinite[1]), ("infinity", None)):
+        assert session.answer("INSERT INTO t VALUES ($1, $2)", *values).error.sqlstate == "0A000"
+    assert sqlstate(session, "INSERT INTO t VALUES ('2026-01-01')") is None
+
+
 @pytest.mark.parametrize(
     "body", ["LOOP END LOOP", "LOOP BEGIN PERFORM 1 / 0; EXCEPTION WHEN OTHERS THEN END; END LOOP"]
 )

@@ -62,7 +62,7 @@ from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import TABLE_OF_KEY
-from mynode.sql.functions.records import ROW_ADDRESS, entry_of
+from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
 from mynode.sql.functions.registry import is_function
 from mynode.sql.functions.series import as_records
 from mynode.sql.plan.expressions import (
@@ -303,11 +303,25 @@ class Binder:
             return Constant(oid, OID) if marker is None else Call(TABLE_OF_KEY, (ColumnValue(marker),))
         if found is None and node.column == "ctid" and (key := self._row_key(node)):
             return Call(ROW_ADDRESS, (key,))
+        if found is None and node.column in ("xmin", "xmax"):
+            found = self._version(node)
         if found is None and node.table is None and node.column == "user":  # `user` is not a reserved word here
             return self._calls.function("current_user", (), (), node.position)
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
+
+    def _version(self, node: ast.ColumnReference) -> Expression | None:
+        """`xmin` or `xmax` of a table's row, in the innermost query that has the table."""
+        source = self._scope.stored_source(node)
+        if source is None:
+            found = None if self._outer is None else self._outer._version(node)
+            return found and as_outer(found, columns_in(found))
+        if node.column == "xmax":
+            return Constant(0, OID) if source.xmax is None else ColumnValue(source.xmax)
+        source = replace(source, columns=source.row or source.columns)
+        self._use(source.all_columns, node.position)
+        return Call(ROW_VERSION, (whole_row(source, self._ids.id()),))
 
     def _row_key(self, node: ast.ColumnReference) -> ColumnValue | OuterValue | None:
         """The key of the current row of the table that `ctid` belongs to, in the innermost query that has one."""

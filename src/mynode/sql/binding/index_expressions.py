@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import nullcontext
 from itertools import count
 
 from mynode.base.frozen import Frozen
@@ -10,6 +11,7 @@ from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import expression_text, key_text
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -31,7 +33,8 @@ class BoundIndex(Frozen):
 
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
-    with as_stored(in_utc=True), types_of(table), using(index.searched_with):
+    with_routines = routines.binding_index(table, index) if index.routine_copies else nullcontext()
+    with with_routines, as_stored(in_utc=True), types_of(table), using(index.searched_with):
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None

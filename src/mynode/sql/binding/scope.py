@@ -8,15 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from difflib import get_close_matches
 from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
-from mynode.base.spelling import nearest
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
 from mynode.relation.names import RelationKey, name_of
 from mynode.relation.schema import Table
 from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.syntax import ast
 from mynode.values.types import SqlType
 
 
@@ -73,6 +74,7 @@ class Source(Frozen):
             For a partitioned table it is the key of the row, which tells its partition.
         is_value: it is a function with one column, so its name means this column rather than a row.
         row: in a view, the table's columns as they are now, for a whole row. `columns` are those that the view knows.
+        xmax: in the RETURNING of an upsert, a hidden column that is 1 for updated rows and 0 for inserted ones.
     """
 
     name: str
@@ -85,6 +87,7 @@ class Source(Frozen):
     is_value: bool = False
     marker: PlanColumn | None = None
     row: tuple[PlanColumn, ...] = ()
+    xmax: PlanColumn | None = None
 
     @property
     def all_columns(self) -> tuple[PlanColumn, ...]:
@@ -171,6 +174,13 @@ class Scope(Frozen):
         found = [source.oid for source in self.sources if source.oid and (name is None or source.is_called(name))]
         return found[0] if len(found) == 1 else 0
 
+    def stored_source(self, column: ast.ColumnReference) -> Source | None:
+        """The table to which a system column belongs. Raises `AmbiguousColumnError`."""
+        found = [each for each in self.sources if each.oid and (column.table is None or each.is_called(column.table))]
+        if len(found) > 1:
+            raise AmbiguousColumnError(f'column reference "{column.column}" is ambiguous', position=column.position)
+        return found[0] if found else None
+
     def row_key(self, name: str | None, position: int) -> PlanColumn | None:
         """The `row_key` of the source with this name, or of the only table. Raises `AmbiguousColumnError`."""
         found = [each.row_key for each in self.sources if each.row_key and (name is None or each.is_called(name))]
@@ -187,5 +197,5 @@ class Scope(Frozen):
 
     def _hint(self, name: str) -> str | None:
         names = {column.name: column for column in self.columns()}
-        near = nearest(name, names, 0.5)
+        near = get_close_matches(name, names, 1, cutoff=0.5)
         return f'Perhaps you meant to reference the column "{names[near[0]].source}.{near[0]}".' if near else None

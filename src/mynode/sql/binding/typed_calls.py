@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from mynode.base.sql_errors import DatatypeMismatchError, SqlSyntaxError
+from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import coerce, common_type
 from mynode.sql.binding.late import CALLED, collations, text_search
+from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
@@ -94,6 +95,8 @@ class TypedCalls:
             )
         types = [argument.type for argument in arguments]
         function = resolve_function(name, types, position, untyped_parameter=_has_untyped_parameter(arguments))
+        if (function.volatile or (function.takes_context and not arguments)) and current_catalog().is_sandbox:
+            raise FeatureNotSupportedError(f"a function in an index cannot call {name}(), whose result can change")
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
 

@@ -12,6 +12,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.schema import Check, ForeignKey, Identity, Index, Table, View
 from mynode.sql.binding.dependencies import Kind, functions_named, names_in
+from mynode.sql.binding.late import extensions
 from mynode.sql.catalog.definitions import columns_of, default_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
@@ -46,6 +47,8 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
 def named_objects(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
     """The objects that a stored text names: the catalog and the oid of each, 0 for no column, and the kind."""
     pause_if_due()
+    if text and objects.catalog.additions:
+        yield from ((*named, 0, _NORMAL) for named in extensions.search_objects_in(text, objects.catalog.additions))
     for name in names_in(text or ""):
         schema = objects.catalog.schemas.get(name.schema)
         types = [each for each in schema.types if each.name == name.name] if schema and name.kind is Kind.TYPE else []

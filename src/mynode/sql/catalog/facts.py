@@ -18,7 +18,7 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
-from mynode.sql.binding.late import large_objects, partitions, policies, routines
+from mynode.sql.binding.late import large_objects, partitions, policies, routines, writable_views
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -223,6 +223,12 @@ class CatalogFacts:
         relation, catalog = self._objects.relations.get(oid), self._objects.catalog
         table = relation.of if relation is not None and relation.index is None else None
         return isinstance(table, Table) and is_restricted(catalog, current_role(catalog), table)
+
+    def possible_events(self, oid: int, ordinals: tuple[int] | None, *, with_triggers: bool) -> set[str]:
+        relation, catalog = self._objects.relations.get(oid), self._objects.catalog
+        if relation is None or relation.kind not in ("r", "p", "v") or not isinstance(relation.of, Table | View):
+            return set()
+        return writable_views.possible_events(relation.of.key, catalog, with_triggers=with_triggers, ordinals=ordinals)
 
     def about_partition(self, what: str, oid: int) -> str | None:
         return partitions.described(what, oid, self._objects) if self._objects.catalog.has_partitions else None

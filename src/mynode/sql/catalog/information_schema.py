@@ -70,7 +70,7 @@ def _table_rows(catalog: Catalog) -> Iterator[Row]:
         kind = "LOCAL TEMPORARY" if is_temporary(schema_of(name)) else "BASE TABLE"
         yield (
             *_of(catalog, name),
-            *(("VIEW", _yes(bool(_writable(catalog, name)))) if name in catalog.views else (kind, "YES")),
+            *(("VIEW", _yes("INSERT" in _events(catalog, name))) if name in catalog.views else (kind, "YES")),
             "NO",
         )
 
@@ -83,15 +83,15 @@ def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _view_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted(catalog.views):
-        view, is_writable = catalog.views[name], bool(_writable(catalog, name))
+        view, events = catalog.views[name], _events(catalog, name)
         triggers = map(view.has_instead_of, ("UPDATE", "DELETE", "INSERT"))
-        answers = map(_yes, (is_writable, is_writable, *triggers))
+        answers = map(_yes, ("UPDATE" in events, "INSERT" in events, *triggers))
         yield *_of(catalog, name), view_definition(view, catalog), view.check_option, *answers
 
 
-def _writable(catalog: Catalog, key: RelationKey) -> frozenset[str]:
-    """The columns of a view that can be written without triggers."""
-    return objects_of(catalog).kept(("writable", key), lambda: writable_views.writable_columns(key, catalog))
+def _events(catalog: Catalog, key: RelationKey, ordinals: tuple[int] | None = None) -> set[str]:
+    """The statements that can change a view without triggers."""
+    return writable_views.possible_events(key, catalog, with_triggers=False, ordinals=ordinals)
 
 
 def _columns(catalog: Catalog) -> Iterator[tuple[RelationKey, int, Column]]:
@@ -116,7 +116,7 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
             *_identity_columns(column),
             "NEVER" if generation is None else "ALWAYS",
             generation,
-            _yes(table is not None or column.name in _writable(catalog, key)),
+            _yes(table is not None or "UPDATE" in _events(catalog, key, (number - 1,))),
             str(number),
             "NO",
             *(_NOTHING if column.domain is None else _of_type(catalog, column.domain.oid, column.domain.name)),

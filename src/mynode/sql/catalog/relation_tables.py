@@ -281,9 +281,11 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
             continue
         if of.comment is not None:
             yield relation.oid, CLASS_OID, 0, of.comment
-        for number, column in enumerate(of.columns if isinstance(of, Table) else (), 1):
-            if column.comment is not None:
-                yield relation.oid, CLASS_OID, number, column.comment
+        comments = [column.comment for column in of.columns] if isinstance(of, Table | View) else []
+        yield from ((relation.oid, CLASS_OID, number, text) for number, text in enumerate(comments, 1) if text)
+    for oid, (_, _, check) in domain_checks(objects).items():
+        if check.comment is not None:
+            yield oid, CONSTRAINT_OID, 0, check.comment
     for name, schema in objects.catalog.schemas.items():
         yield from ((type_.oid, TYPE_OID, 0, type_.comment) for type_ in schema.types if type_.comment is not None)
         if schema.comment is not None:

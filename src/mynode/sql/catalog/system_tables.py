@@ -20,7 +20,6 @@ PG_CATALOG: Final = "pg_catalog"
 INFORMATION_SCHEMA: Final = "information_schema"
 
 _STAND_INS: Final[Mapping[str, str]] = {
-    "xid": "oid",
     **dict.fromkeys(("aclitem[]", "anyarray", "pg_statistic[]"), "text[]"),
     **dict.fromkeys(("pg_lsn", "pg_ndistinct", "pg_dependencies", "pg_mcv_list"), "text"),
     "pg_node_tree": "text",

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
+from difflib import get_close_matches
 from functools import cache
 from operator import itemgetter
 from typing import Final
 from zoneinfo import ZoneInfo
 
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.spelling import nearest
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
 from mynode.relation.roles import identity
@@ -96,7 +96,7 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
     if found is None:
         if name.schema not in VIRTUAL_SCHEMAS:
             return None
-        near = nearest(full_name, system_tables())
+        near = get_close_matches(full_name, system_tables(), 1)
         hint = f"Perhaps you meant {near[0]}." if near else None
         raise UndefinedTableError(f'relation "{full_name}" does not exist', position=name.position, hint=hint)
     # Joins make most of these columns nullable anyway; copying hundreds of them takes longer than the query.

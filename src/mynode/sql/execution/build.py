@@ -17,7 +17,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LateModule, late_import
+from mynode.base.process.imports import LateModule
 from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
@@ -37,6 +37,7 @@ from mynode.sql.execution import (
     set_operations,
     subqueries,
 )
+from mynode.sql.execution.access_changes import change_access
 from mynode.sql.execution.analyze import analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import (
@@ -199,8 +200,6 @@ class Builder:
             case plan.SetConstraints():
                 return schema_changes.set_constraints(node)
             case plan.ChangeAccess(statement):
-                with late_import("roles and privileges"):
-                    from mynode.sql.execution.access_changes import change_access
                 return change_access(statement)
             case plan.Notify(channel, payload):
                 return operators.notifying(channel, payload)
@@ -259,7 +258,8 @@ class Builder:
         if node.on_conflict is None:
             return _looking_back(node, changes.insert(target, source, returning))
         new_rows = self._upsert(node)
-        return _looking_back(node, insert_or(target, source, node.on_conflict.constraints, new_rows, returning))
+        constraints, with_xmax = node.on_conflict.constraints, node.xmax is not None
+        return _looking_back(node, insert_or(target, source, constraints, new_rows, returning, with_xmax=with_xmax))
 
     def insert_all(self, node: plan.Plan) -> Callable[[Sequence[Row]], Execute] | None:
         """For an INSERT of one row of VALUES: a function that executes it for many rows of parameters at once.
@@ -289,9 +289,9 @@ class Builder:
         guard = self._guards(node, plan.Moment.WRITTEN).get(plan.Moment.WRITTEN)
         if node.returning is None:
             return guard and Returning(lambda rows, context: list(guard(rows, context)[:0]), ())
-        return Returning(
-            _after(guard, self._per_row(node.returning.values, node.input.columns)), node.returning.columns
-        )
+        xmax = (node.xmax,) if isinstance(node, plan.Insert) and node.xmax else ()
+        compute = self._per_row(node.returning.values, (*node.input.columns, *xmax))
+        return Returning(_after(guard, compute), node.returning.columns)
 
     def _upsert(self, node: plan.ChangePlan) -> PerRow | None:
         """Computes the rows of ON CONFLICT DO UPDATE."""

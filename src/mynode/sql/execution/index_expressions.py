@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import bound_index, shown_keys
-from mynode.sql.binding.late import inverted
+from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.execution.compiler import Compiler
-from mynode.sql.plan.expressions import Expression, PlanColumn, columns_in
+from mynode.sql.execution.compiler import Compiler, RowsFunction
+from mynode.sql.plan.expressions import columns_in
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
+
+T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -38,24 +41,31 @@ class _Expressions:
 
     def compiled(self, table: Table, index: Index) -> Compute:
         columns = ColumnIds().of_table(table, table.name)
-        bound = bound_index(table, index, columns)
+        bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
-        return _computing(columns, bound.condition, values)
+        return _computing(table, index, Compiler(columns).rows(bound.condition, values))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         columns = ColumnIds().of_table(table, table.name)
-        bound = bound_index(table, index, columns)
-        compute, find = _computing(columns, bound.condition, bound.keys), inverted.term_finder(table, index)
+        bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
+        compute = _computing(table, index, Compiler(columns).rows(bound.condition, bound.keys))
+        find = inverted.term_finder(table, index)
         used = {column for part in (*bound.keys, bound.condition) if part is not None for column in columns_in(part)}
         ordinals = [ordinal for ordinal, column in enumerate(columns) if column in used]
         return RowTerms(lambda row: () if (values := compute(row)) is None else find(values), ordinals)
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
-        return shown_keys(table, index.columns, pretty=True)
+        return _in_its_catalog(table, index, lambda: shown_keys(table, index.columns, pretty=True))
 
 
-def _computing(columns: Sequence[PlanColumn], condition: Expression | None, values: Sequence[Expression]) -> Compute:
-    compute = Compiler(columns).rows(condition, values)
+def _in_its_catalog(table: Table, index: Index, bind: Callable[[], T]) -> T:
+    return routines.sandbox_of(table, index).run(lambda _: bind()) if index.routine_copies else bind()
+
+
+def _computing(table: Table, index: Index, compute: RowsFunction) -> Compute:
+    if index.routine_copies:
+        sandbox = routines.sandbox_of(table, index)
+        return lambda row: next(iter(sandbox.run(partial(compute, (row,)))), None)
 
     def for_every_session(row: Row) -> Row | None:
         if styles() is USUAL_STYLES:

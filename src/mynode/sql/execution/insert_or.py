@@ -22,12 +22,19 @@ _Finder: TypeAlias = Callable[[Transaction, Row], bytes | None]
 
 
 def insert_or(
-    target: Target, source: Batches, constraints: Sequence[str], update: PerRow | None, returning: Returning | None
+    target: Target,
+    source: Batches,
+    constraints: Sequence[str],
+    update: PerRow | None,
+    returning: Returning | None,
+    *,
+    with_xmax: bool,
 ) -> Execute:
     """Inserts the rows of the source that do not violate one of the constraints.
 
     Args:
         update: computes the new values of an existing row from this row and the one to be inserted; None: DO NOTHING.
+        with_xmax: see `plan.Insert.xmax`.
 
     The execution raises `UniqueViolationError` for other constraints, `CardinalityError` if two new rows conflict with
     the same existing row, and the errors of `RowCheck` and `Consequences.settle`.
@@ -51,7 +58,7 @@ def insert_or(
                     key = _insert(rows, transaction, row, row_id and row_id(count + len(written)))
                     if update is not None:
                         touched.add(key)
-                    written.append(row)
+                    written.append((*row, 0) if with_xmax else row)
                     if consequences is not None:
                         consequences.inserted(rows.table.id, key, row)
                 elif update is not None:
@@ -64,7 +71,7 @@ def insert_or(
                         key = replace_row(rows, transaction, present, new)
                         touched.add(present)
                         touched.add(key)
-                        written.append(new)
+                        written.append((*new, 1) if with_xmax else new)
                         if consequences is not None:
                             consequences.updated(rows.table.id, key, old, new)
             count += len(written)

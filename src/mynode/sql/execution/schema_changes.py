@@ -37,7 +37,7 @@ from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Sequence, Table, UserType, View
+from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Schema, Sequence, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.alter_table import alter_table
@@ -98,6 +98,11 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
             parts = (*table.indexes, table.partitioning)
         case plan.CreateIndex(_, part) | plan.CreateView(part):
             parts = (part,)
+        case plan.CommentOn(View() as part):
+            parts = (part,)
+        case plan.CommentOn(Schema() as schema):
+            if any(check.comment for type_ in schema.types for check in type_.checks):
+                yield "a comment on a constraint of a domain"
         case plan.Move():
             parts = node.after
         case plan.AlterTable(alteration=plan.Alteration() as after):
@@ -121,6 +126,8 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
                 yield "a view with options"
             case View(columns=columns) if any(column.default for column in columns):
                 yield "a default of a view's column"
+            case View(columns=columns) if any(column.comment for column in columns):
+                yield "a comment on a view's column"
             case Table(has_row_security=True) | Table(forces_row_security=True):
                 yield "row-level security"
 

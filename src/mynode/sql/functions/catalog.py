@@ -26,8 +26,10 @@ from mynode.values.types import (
     NUMERIC,
     OID,
     OIDVECTOR,
+    REGCLASS,
     TEXT,
     TEXT_ARRAY,
+    ObjectId,
     Row,
     SqlType,
     Value,
@@ -88,6 +90,9 @@ class CatalogFacts(Protocol):
 
     def has_row_security(self, oid: int) -> bool:
         """Whether the policies of a table apply to the current role."""
+
+    def possible_events(self, oid: int, ordinals: tuple[int] | None, *, with_triggers: bool) -> set[str]:
+        """Which of INSERT, UPDATE and DELETE a relation accepts, for any of its columns or for one."""
 
     def about_partition(self, what: str, oid: int) -> str | None:
         """The `key`, the `bound` or the `constraint` of a table as SQL."""
@@ -184,6 +189,16 @@ def _index(context: CatalogContext, oid: int, column: int = 0, pretty: bool = Fa
 
 def _has_row_security(context: CatalogContext, table: int | str) -> bool:
     return context.facts().has_row_security(relation_named(context, table) if isinstance(table, str) else table)
+
+
+def _relation_events(context: CatalogContext, relation: ObjectId, with_triggers: bool) -> int:
+    events = context.facts().possible_events(relation.oid, None, with_triggers=with_triggers)
+    return 4 * ("UPDATE" in events) + 8 * ("INSERT" in events) + 16 * ("DELETE" in events)
+
+
+def _is_updatable(context: CatalogContext, relation: ObjectId, number: int, with_triggers: bool) -> bool:
+    events = context.facts().possible_events(relation.oid, (number - 1,), with_triggers=with_triggers)
+    return number > 0 and events >= {"UPDATE", "DELETE"}
 
 
 def _view(context: CatalogContext, view: int | str, pretty: bool | int = False) -> str | None:
@@ -381,6 +396,8 @@ CATALOG: Final = (
         for more in ((), (BOOLEAN,), (INTEGER,))
     ),
     *(_asking("row_security_active", (table,), BOOLEAN, _has_row_security) for table in (OID, TEXT)),
+    _asking("pg_relation_is_updatable", (REGCLASS, BOOLEAN), INTEGER, _relation_events),
+    _asking("pg_column_is_updatable", (REGCLASS, INTEGER, BOOLEAN), BOOLEAN, _is_updatable),
     _asking("pg_get_serial_sequence", (TEXT, TEXT), TEXT, _sequence),
     *(_asking("obj_description", (OID, *more), TEXT, _comment) for more in ((), (TEXT,))),
     _asking("col_description", (OID, INTEGER), TEXT, _column_comment),

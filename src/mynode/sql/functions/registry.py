@@ -22,13 +22,13 @@ versions created as INTEGER are BIGINT now.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from difflib import get_close_matches
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.process.imports import LateModule
-from mynode.base.spelling import nearest
 from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, UndefinedFunctionError
 from mynode.sql.functions.advisory_locks import ADVISORY_LOCKS
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
@@ -42,31 +42,40 @@ from mynode.sql.functions.catalog import CATALOG
 from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum
 from mynode.sql.functions.conditional import CONDITIONAL
 from mynode.sql.functions.date_arithmetic import DATE_ARITHMETIC
+from mynode.sql.functions.date_reading import DATE_READING
+from mynode.sql.functions.date_templates import DATE_TEMPLATES
 from mynode.sql.functions.dates import DATES
 from mynode.sql.functions.encodings import ENCODINGS
 from mynode.sql.functions.formatting import FORMATTING
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.identifiers import IDENTIFIERS
 from mynode.sql.functions.inet import INET_FUNCTIONS
+from mynode.sql.functions.interval_templates import INTERVAL_TEMPLATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES, INTERVALS
 from mynode.sql.functions.json_changes import JSON_CHANGES
+from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
 from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
 from mynode.sql.functions.large_objects import LARGE_OBJECTS
 from mynode.sql.functions.late import installed, is_late, late_functions, owners
+from mynode.sql.functions.mathematics import MATHEMATICS
+from mynode.sql.functions.number_reading import NUMBER_READING
+from mynode.sql.functions.number_templates import NUMBER_TEMPLATES
 from mynode.sql.functions.numeric import NUMERICS
 from mynode.sql.functions.object_names import OBJECT_NAMES
 from mynode.sql.functions.operator_names import operators_by_name
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import PARTITIONS
 from mynode.sql.functions.patterns import PATTERNS
+from mynode.sql.functions.regular_expressions import REGULAR_EXPRESSIONS
 from mynode.sql.functions.sequences import SEQUENCES
 from mynode.sql.functions.series import SERIES
 from mynode.sql.functions.sleeping import SLEEPING
 from mynode.sql.functions.strings import STRINGS
 from mynode.sql.functions.system import SYSTEM
 from mynode.sql.functions.times import TIMES
+from mynode.sql.functions.trigonometry import TRIGONOMETRY
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.other_databases import hint_for_function
@@ -105,10 +114,12 @@ def _by_name(functions: Iterable[Function]) -> dict[str, tuple[Function, ...]]:
     return dict(by_name)
 
 
-_COMMON: Final = (
+FUNCTIONS: Final = (
     *operators_by_name((*ARITHMETIC, *NUMERICS, *COMPARISONS, *STRINGS, *JSON_CHANGES)),
     *ARITHMETIC,
     *NUMERICS,
+    *MATHEMATICS,
+    *TRIGONOMETRY,
     *BITS,
     *IDENTIFIERS,
     *BIT_STRINGS,
@@ -116,11 +127,17 @@ _COMMON: Final = (
     *DATES,
     *DATE_ARITHMETIC,
     *INTERVALS,
+    *INTERVAL_TEMPLATES,
     *TIMES,
+    *DATE_TEMPLATES,
+    *DATE_READING,
+    *NUMBER_TEMPLATES,
+    *NUMBER_READING,
     *COMPARISONS,
     *CONDITIONAL,
     *STRINGS,
     *PATTERNS,
+    *REGULAR_EXPRESSIONS,
     *CATALOG,
     *PARTITIONS,
     *SEQUENCES,
@@ -131,6 +148,7 @@ _COMMON: Final = (
     *LARGE_OBJECTS.values(),
     *JSON_VALUES,
     *JSON_READING,
+    *JSON_QUERIES,
     *JSON_RECORDS,
     *JSON_CHANGES,
     *FORMATTING,
@@ -139,23 +157,11 @@ _COMMON: Final = (
     *OBJECT_NAMES,
     *SYSTEM,
 )
-_OPERATORS: Final = _by_name(function for function in _COMMON if function.is_operator)
-_FUNCTIONS: Final = _by_name(function for function in _COMMON if not function.is_operator)
-SPECIALIZED_NAMES: Final = frozenset((
-    "!~", "!~*", "@?", "@@", "^", "acos", "acosd", "acosh", "asin", "asind", "asinh", "atan", "atan2", "atan2d",
-    "atand", "atanh", "cbrt", "cos", "cosd", "cosh", "cot", "cotd", "degrees", "exp", "jsonb_path_exists",
-    "jsonb_path_exists_tz", "jsonb_path_match", "jsonb_path_match_tz", "jsonb_path_query", "jsonb_path_query_array",
-    "jsonb_path_query_array_tz", "jsonb_path_query_first", "jsonb_path_query_first_tz", "jsonb_path_query_tz", "ln",
-    "log", "log10", "pi", "pow", "power", "radians", "regexp_count", "regexp_instr", "regexp_like", "regexp_match",
-    "regexp_matches", "regexp_replace", "regexp_split_to_array", "regexp_split_to_table", "regexp_substr", "similar to",
-    "sin", "sind", "sinh", "substring", "tan", "tand", "tanh", "to_char", "to_date", "to_number", "to_timestamp",
-    "width_bucket", "~", "~*",
-))  # fmt: skip
-"""The names of the functions and operators in `specialized`."""
+_OPERATORS: Final = _by_name(function for function in FUNCTIONS if function.is_operator)
+_FUNCTIONS: Final = _by_name(function for function in FUNCTIONS if not function.is_operator)
 if TYPE_CHECKING:
-    from mynode.sql.functions import ranges, specialized
+    from mynode.sql.functions import ranges
 else:
-    specialized = LateModule("mynode.sql.functions.specialized", "this function")
     ranges = LateModule("mynode.sql.functions.ranges", "range types")
 
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
@@ -164,16 +170,6 @@ _CACHED_CHOICES: Final = 4_096
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
 _AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | {aggregate.name for aggregate in AGGREGATES}
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
-
-
-def all_functions() -> tuple[Function, ...]:
-    """The built-in functions and operators, without those of `late`. Raises `LoadError`."""
-    return *_COMMON, *specialized.FUNCTIONS
-
-
-def _named(common: Mapping[str, tuple[Function, ...]], name: str) -> tuple[Function, ...]:
-    more = specialized.FUNCTIONS if name in SPECIALIZED_NAMES else ()
-    return *common.get(name, ()), *[function for function in more if function.name == name]
 
 
 def resolve_operator(
@@ -237,8 +233,7 @@ def undefined_function(name: str, types: Sequence[SqlType], position: int) -> Un
 
 def is_function(name: str, schema: str | None = None) -> bool:
     """Whether a call can mean a function that is built in, or that belongs to an installed extension."""
-    is_built_in = name in _FUNCTIONS or name in SPECIALIZED_NAMES or name in RANGE_NAMES
-    return (schema is None and is_built_in) or is_late(name, schema)
+    return (schema is None and (name in _FUNCTIONS or name in RANGE_NAMES)) or is_late(name, schema)
 
 
 def is_aggregate(name: str) -> bool:
@@ -290,7 +285,7 @@ def _operators_for(
     enum = next((type_ for type_ in types if type_.category is Category.ENUM), None)
     if enum is not None and len(types) == 2 and all(type_ in (enum, UNKNOWN) for type_ in types):
         return comparisons_of_enum(symbol, enum)
-    candidates = _candidates(_named(_OPERATORS, symbol), symbol, types)
+    candidates = _candidates(_OPERATORS.get(symbol, ()), symbol, types)
     chosen = _operators_among(candidates, types, untyped_parameter)
     if _may_be_late(chosen, types) or (symbol == "@@" and JSONB not in types):
         return _operators_among(_with_late(candidates, symbol, types, extensions), types, untyped_parameter)
@@ -316,7 +311,7 @@ def _functions_for(
     name: str, types: tuple[SqlType, ...], untyped_parameter: bool, extensions: tuple[str, ...]
 ) -> list[Function]:
     """The functions that are left after rule 4. Callers share the list, so they must not change it."""
-    candidates = _candidates(_named(_FUNCTIONS, name), name, types)
+    candidates = _candidates(_FUNCTIONS.get(name, ()), name, types)
     plain = tuple(map(_plain, types))
     chosen = _choose_or_narrow(candidates, plain, untyped_parameter)
     if _may_be_late(chosen, types):
@@ -435,5 +430,5 @@ def _hint(name: str) -> str:
     elsewhere = hint_for_function(name)
     if elsewhere is not None:
         return elsewhere
-    near = nearest(name, [*_FUNCTIONS, *sorted(SPECIALIZED_NAMES), *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS])
+    near = get_close_matches(name, [*_FUNCTIONS, *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS], 1)
     return f"Perhaps you meant the function {near[0]}." if near else "There is no function of this name."

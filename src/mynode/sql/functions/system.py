@@ -75,6 +75,9 @@ class SessionSettings(Protocol):
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
 
+    def current_keys(self, name: str) -> Row | None:
+        """The keys of the rows on which a cursor stands; None if it is on none. Raises `InvalidCursorNameError`."""
+
     def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: list[Row]) -> None:
         """Let the client fetch these rows until its transaction ends. It replaces a cursor with the same name."""
 

@@ -234,6 +234,7 @@ class _Change:
         return *(new or old or ()), key
 
     def insert(self, proposed: Row, conflicts: _Conflicts | None) -> Row | None:
+        """With DO UPDATE, the result has `plan.Insert.xmax` after the key."""
         writer, own = self._routed(proposed)
         row = writer.proposed(own)
         if row is None:
@@ -241,11 +242,14 @@ class _Change:
         self._guard(plan.Moment.INSERTED, writer.leaf, row)
         present = None if conflicts is None else conflicts.finder(writer.leaf)(self._context.transaction, row)
         if conflicts is not None and present is not None:
-            return conflicts.update and self._upsert(writer, present, row, conflicts.update)
+            done = conflicts.update and self._upsert(writer, present, row, conflicts.update)
+            return done and (*done, 1)
         key = writer.insert(row)
-        if conflicts is not None and conflicts.update is not None:
-            self._touched.add(key)
-        return self._done("INSERT", None, writer.leaf.to_root(row), key)
+        done = self._done("INSERT", None, writer.leaf.to_root(row), key)
+        if conflicts is None or conflicts.update is None:
+            return done
+        self._touched.add(key)
+        return *done, 0
 
     def _upsert(self, writer: _Writer, key: bytes, proposed: Row, update: PerRow) -> Row | None:
         leaf, transaction = writer.leaf, self._context.transaction

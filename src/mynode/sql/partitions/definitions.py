@@ -47,7 +47,7 @@ from mynode.sql.partitions.inheritance import copy_triggers, current, fits, inde
 from mynode.sql.partitions.references import TreeReference as TreeReference
 from mynode.sql.partitions.tree import Node
 from mynode.sql.partitions.tree import node_of as node_of
-from mynode.sql.plan.expressions import columns_in
+from mynode.sql.plan.expressions import Call, columns_in, walk
 from mynode.sql.schema import like
 from mynode.sql.schema.indexes import immutable
 from mynode.sql.syntax import ast
@@ -110,6 +110,8 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
         used = columns_in(bound)
         if not used:
             raise InvalidObjectDefinitionError("cannot use constant expression as partition key")
+        if any(isinstance(node, Call) and node.function.routine for node in walk(bound)):
+            raise FeatureNotSupportedError("user-defined functions in a partition key are not supported")
         if any(table.columns[row.index(each)].generated for each in used):
             raise InvalidObjectDefinitionError("cannot use generated column in partition key")
         if not is_stored(bound.type) or has_rows(bound.type):

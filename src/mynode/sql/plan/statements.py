@@ -126,7 +126,11 @@ class OnConflict(Frozen):
 
 
 class Insert(Frozen):
-    """Inserts the rows of the input, which have the table's columns."""
+    """Inserts the rows of the input, which have the table's columns.
+
+    Attributes:
+        xmax: if given, RETURNING gets this column after the others: 1 for a row that ON CONFLICT has updated, else 0.
+    """
 
     table: Table
     input: QueryNode
@@ -135,6 +139,7 @@ class Insert(Frozen):
     foreign_keys: ForeignKeys | None
     returning: Returning | None
     guards: tuple[Guard, ...] = ()
+    xmax: PlanColumn | None = None
 
 
 class Update(Frozen):

@@ -9,6 +9,7 @@ UPDATE t SET a = a + 1 WHERE b = 2      Update(t)
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 
 from mynode.base.frozen import Frozen
@@ -46,7 +47,7 @@ from mynode.sql.planning.select_list import outputs_of
 from mynode.sql.planning.targets import Target
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import TEXT
+from mynode.values.types import OID, TEXT
 
 
 class _ChangedRows(Frozen):
@@ -139,7 +140,11 @@ class ChangePlanner:
         columns = self._ids.of_table(table, name)
         keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
         source, computed = target.source(columns, *keys)
-        returning = self._returning(statement.returning, Scope((source,)), (*columns, *keys), computed)
+        row, xmax = (*columns, *keys), None
+        if clause is not None and clause.update is not None and _names_xmax(statement.returning):
+            xmax = self._ids.column("xmax", OID, nullable=False)
+            source, row = replace(source, xmax=xmax), (*row, xmax)
+        returning = self._returning(statement.returning, Scope((source,)), row, computed)
         rows = self._inserted_rows(target.with_defaults, columns, statement)
         if keys:  # The key is known when the row has found its partition.
             rows = plan.Project(rows, (*map(ColumnValue, columns), Constant(None, TEXT)), (*columns, *keys))
@@ -158,6 +163,7 @@ class ChangePlanner:
             foreign_keys,
             returning,
             self._guards(statement, target),
+            xmax,
         )
 
     def _inserted_rows(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
@@ -396,9 +402,22 @@ class ChangePlanner:
             node = plan.Join(plan.JoinKind.INNER, node, rows.node, None)
         if where is not None:
             node = self._queries.filtered(node, scope, where)
+        if statement.current_of is not None:
+            node = plan.Filter(node, self._is_current(scan, statement.current_of, target))
         if self._in_merge and self._tables.may_have_policies:
             node = policies.merged(node, scan, statement, target.tables, self._ids)
         return _ChangedRows(node, scan, scope, others)
+
+    def _is_current(self, scan: plan.Scan, cursor: ast.Identifier, target: Target) -> Expression:
+        """WHERE CURRENT OF. In a routine, the cursor can be a variable."""
+        from mynode.sql.planning.current_of import is_current  # rarely used
+
+        if target.is_view or scan.table.id == NO_ID:
+            raise FeatureNotSupportedError("WHERE CURRENT OF on a view is not implemented", position=cursor.position)
+        variables, calls = self._parameters.variables, TypedCalls(self._parameters)
+        variable = variables and variables(ast.ColumnReference(None, cursor.name, cursor.position), False)
+        name = variable if variable and variable.type is TEXT else Constant(cursor.name, TEXT)
+        return is_current(scan, name, calls, self._tables)
 
     # --- RETURNING ----------------------------------------------------------------------------------------------------
 
@@ -424,6 +443,10 @@ def _with_needed(computed: Sequence[Pending], values: Sequence[Expression], own:
     if not computed:
         return list(own)
     return parted([*computed, *own], columns_of(values) | {each.column for each in own})[0]
+
+
+def _names_xmax(items: Sequence[ast.SelectItem]) -> bool:
+    return any(isinstance(node, ast.ColumnReference) and node.column == "xmax" for node in ast.walk(items))
 
 
 def _reads_columns(statement: ast.Update | ast.Delete) -> bool:

@@ -25,6 +25,7 @@ from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope
 from mynode.sql.catalog.objects import FIRST_ID
+from mynode.sql.functions.records import ROW_KEYS
 from mynode.sql.functions.row_locks import IS_FREE, LOCK_ROW
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn
 from mynode.sql.plan.result import ROW_KEY
@@ -130,6 +131,12 @@ def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryN
 def key_outputs(locked: Sequence[LockedRows]) -> list[Output]:
     """The keys as the last columns of the select list."""
     return [Output(ROW_KEY, ColumnValue(rows.key)) for rows in locked]
+
+
+def keys_for_cursor(scope: Scope, locked: Sequence[LockedRows]) -> Output:
+    """The column for `ast.Query.with_keys`: the keys of the locked tables, or else of all."""
+    keys = [rows.key for rows in locked] or [source.row_key for source in scope.sources if source.row_key]
+    return Output(ROW_KEY, Call(ROW_KEYS, tuple(map(ColumnValue, keys))) if keys else Constant((), ROW_KEYS.result))
 
 
 def with_locks(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryNode:

@@ -26,7 +26,7 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     StatementTooComplexError,
 )
-from mynode.relation.roles import SELECT
+from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
@@ -55,6 +55,7 @@ from mynode.sql.planning.locking import (
     check_locks_rows,
     free_rows,
     key_outputs,
+    keys_for_cursor,
     locked_rows,
     refuse_functions,
     with_clauses,
@@ -212,6 +213,8 @@ class QueryPlanner:
         if view is None:
             return None
         self._tables.need(SELECT, view)
+        if locking:
+            self._tables.need(UPDATE, view)
         return self.view(view, name, locking), True
 
     def view(self, view: View, name: ast.TableName, locking: Sequence[ast.Locking] = ()) -> plan.QueryNode:
@@ -240,6 +243,7 @@ class QueryPlanner:
     # --- SELECT -------------------------------------------------------------------------------------------------------
 
     def _select(self, select: ast.Select, query: ast.Query) -> plan.QueryNode:
+        self._tables.may_name_ctid |= query.with_keys
         rows = self.rows(select.sources, locking=query.locking)
         node, scope = rows.node, rows.scope
         locked = locked_rows(query, scope, self._tables) if query.locking else ()
@@ -250,7 +254,9 @@ class QueryPlanner:
         # All other clauses are bound before the aggregation is planned, because each of them can contain aggregates.
         binder = self.binder(scope, None)
         binder.windows = windows = Windows(binder, self._parameters, select.windows)
-        outputs = [*self._outputs(select.items, scope, binder), *key_outputs(locked)]
+        outputs = self._outputs(select.items, scope, binder)
+        width = len(outputs)
+        outputs += key_outputs(locked)
         pending = binder.take_pending()
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
         items = [grouped_by(item, outputs, scope, group_binder) for item in select.group_by]
@@ -277,7 +283,11 @@ class QueryPlanner:
         if calls:
             refuse_functions(query, "aggregate")
             refuse_aggregates_of_round(rows.node, scope, select)
-        if calls or items or sets or having is not None:
+        is_grouped = bool(calls or items or sets) or having is not None
+        if query.with_keys:
+            cursor_keys = keys_for_cursor(Scope() if is_grouped or select.distinct else scope, locked)
+            chosen = replace(chosen, outputs=[*outputs[:width], cursor_keys, *outputs[width:]])
+        if is_grouped:
             group_keys, sets = with_determined(group_keys, sets, scope, binder)
             needed, rest = parted(pending, columns_of(chain(group_keys, *map(children, calls))))
             grouping = Grouping(group_keys, calls, self._ids, binder, sets)

@@ -12,6 +12,10 @@ from mynode.sql.routines.changes import change as change
 from mynode.sql.routines.data_types import restricting as restricting
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant
 from mynode.sql.routines.dependents import with_dependents as with_dependents
+from mynode.sql.routines.indexed import binding_index as binding_index
+from mynode.sql.routines.indexed import sandbox_of as sandbox_of
+from mynode.sql.routines.indexed import with_copies as with_copies
+from mynode.sql.routines.indexed import with_rebuilt_indexes as with_rebuilt_indexes
 from mynode.sql.routines.resolution import bind_call as bind_call
 from mynode.sql.routines.resolution import is_visible as is_visible
 from mynode.sql.routines.resolution import with_columns as with_columns

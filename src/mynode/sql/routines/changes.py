@@ -172,7 +172,7 @@ def _inserted(
         present = find(transaction, row) if find else None
         if present is None:
             touched.add(writer.insert(row, inserting))
-            yield row
+            yield row if node.xmax is None else (*row, 0)
         elif on_conflict is not None and updating is not None:
             if present in touched:
                 raise changed_twice()
@@ -182,7 +182,7 @@ def _inserted(
                 if (done := writer.change(present, record, new, updating)) is not None:
                     touched.add(present)
                     touched.add(done[0])
-                    yield done[1]
+                    yield done[1] if node.xmax is None else (*done[1], 1)
 
 
 def _changed(

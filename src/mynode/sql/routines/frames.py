@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import PLAN_CACHE_ENTRIES
+from mynode.base.pausing import with_pauses
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
@@ -66,6 +67,9 @@ class Sql:
     Args:
         parameters: how many slots `$1`, `$2` and so on can refer to.
         on_conflict: for a name that fits both a column and a variable: `error`, `use_column` or `use_variable`.
+
+    Attributes:
+        wants_keys: it is the query of a cursor that WHERE CURRENT OF may use. Set it before `parsed` is read.
     """
 
     def __init__(
@@ -75,6 +79,7 @@ class Sql:
         self.names = names
         self.is_expression = is_expression
         self.on_conflict = on_conflict
+        self.wants_keys = False
         self._parameters = parameters
 
     @cached_property
@@ -83,7 +88,10 @@ class Sql:
         text = self.text
         if self.is_expression:  # In parentheses, `row.*` is one value.
             text = f"SELECT {text}" if self._tree is None else f"SELECT ({text}\n)"
-        return parsed_from(text, parse(text))
+        tree = parse(text)
+        if self.wants_keys and isinstance(tree, ast.Query) and isinstance(tree.body, ast.Select):
+            tree = replace(tree, with_keys=True)
+        return parsed_from(text, tree)
 
     @cached_property
     def slots(self) -> tuple[int, ...]:
@@ -117,12 +125,17 @@ class Sql:
 
 
 class Result(Frozen):
-    """What a statement returned. `names` is empty unless it is a statement that returns rows."""
+    """What a statement returned. `names` is empty unless it is a statement that returns rows.
+
+    Attributes:
+        keys: for each row, the column of `ast.Query.with_keys`; empty for other statements.
+    """
 
     names: Sequence[str]
     types: Sequence[SqlType]
     rows: list[Row]
     completion: Completion
+    keys: Sequence[Value] = ()
 
 
 class _Simple(Frozen):
@@ -278,7 +291,11 @@ class Frame:
             elif "set_config" in sql.text:
                 settings.refresh(self.context)
                 self._simple.clear()
-            return Result([column.name for column in prepared.columns], column_types, rows, completion)
+            names = [column.name for column in prepared.columns]
+            if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
+                shown, keys = [row[:-1] for row in with_pauses(rows)], [row[-1] for row in rows]
+                return Result(names[:-1], column_types[:-1], shown, completion, keys)
+            return Result(names, column_types, rows, completion)
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
         except SqlError as error:

@@ -119,12 +119,6 @@ def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_f
         return calls.function(node.name, bound, [each.position for each in ordered.arguments], node.position)
     if choice.routine.result == TRIGGER:
         raise FeatureNotSupportedError("trigger functions can only be called as triggers", position=node.position)
-    if binder.aggregates_in in ("index expressions", "index predicates"):  # A wrong IMMUTABLE would damage the index.
-        raise FeatureNotSupportedError(
-            "user-defined functions in indexes are not supported",
-            position=node.position,
-            hint="Index a generated column that calls the function.",
-        )
     return call_of(choice, node, arguments, calls, catalog, in_from=in_from)
 
 

@@ -15,9 +15,13 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
+from mynode.values.time_zones import session_zone, setting_zone, use_session_zone
 from mynode.values.types import TEXT, Row, SqlType
 
 _PATH: Final = "search_path"
+_ZONE: Final = "timezone"
+WITHOUT_SESSION: Final = (_PATH, _ZONE)
+"""The settings that a routine's SET clause can change even if there is no session."""
 _MENTIONS_TEMPORARY: Final = re.compile(r"\b(temp|temporary|pg_temp)\b", re.IGNORECASE)
 
 
@@ -46,7 +50,7 @@ def refresh(context: ExecutionContext) -> None:
 @contextmanager
 def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionContext) -> Iterator[None]:
     """A block in which these settings hold."""
-    session, path = context.settings, search_path()
+    session, path, zone = context.settings, search_path(), session_zone()
     before: list[tuple[str, str]] = []
     try:
         for name, values in settings:
@@ -57,10 +61,13 @@ def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionC
             elif name == _PATH:
                 own, temporary = read_path(as_text(name, values), identity().role), next(filter(is_temporary, path), "")
                 use_search_path(with_temporary(own, temporary) if temporary else own)
+            elif name == _ZONE:
+                use_session_zone(setting_zone(as_text(name, values)).zone)
         refresh(context)
         yield
     finally:
         use_search_path(path)
+        use_session_zone(zone)
         while session is not None and before:
             session.set(*before.pop(), local=True, catalog=context.unrecorded_catalog())
         refresh(context)

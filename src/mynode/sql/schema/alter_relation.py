@@ -56,7 +56,8 @@ def alter_relation(statement: ast.AlterRelation, tables: TableNames) -> plan.Mov
         case View(), ast.RenameColumn():
             return plan.Move(tag, (found,), (_with_column_name(found, action),))
         case View(), ast.SetViewOptions():
-            return plan.Move(tag, (found,), (checked(with_options(found, action.options), tables.catalog),))
+            changed = checked(with_options(found, action.options), tables.catalog, action.position)
+            return plan.Move(tag, (found,), (changed,))
         case View(), ast.SetDefault():
             return plan.Move(tag, (found,), (_with_default(found, action),))
         case Table(), ast.AttachPartition():

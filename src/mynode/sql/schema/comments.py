@@ -6,26 +6,27 @@ from dataclasses import replace
 from typing import TypeVar
 
 from mynode.base.sql_errors import (
-    FeatureNotSupportedError,
     InvalidSchemaNameError,
+    UndefinedColumnError,
     UndefinedObjectError,
     UndefinedTableError,
 )
 from mynode.relation.roles import OWNERSHIP
-from mynode.relation.schema import Check, ForeignKey, Index, PrimaryKey, Table, UserType
+from mynode.relation.schema import Check, ForeignKey, Index, PrimaryKey, Schema, Table, UserType, ViewColumn
 from mynode.sql import plan
-from mynode.sql.binding.names import TableNames, find_column
+from mynode.sql.binding.names import TableNames, find_column, user_type_with_schema
 from mynode.sql.schema.sequences import find_sequence
 from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
 
-Part = TypeVar("Part", Check, ForeignKey, Index, UserType)
+Part = TypeVar("Part", Check, ForeignKey, Index, UserType, ViewColumn)
 
 
 def plan_comment(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
     """The plan of a COMMENT ON. Raises `SqlError` if the object does not exist."""
     planned = _commented(statement, tables)
-    if statement.kind not in (ast.Commented.TYPE, ast.Commented.DOMAIN):  # `find_type` checks their owner.
+    is_type = isinstance(planned.object, Schema) and statement.kind is not ast.Commented.SCHEMA
+    if not is_type:  # `find_type` checks the owner of a type.
         tables.need(OWNERSHIP, planned.object)
     return planned
 
@@ -50,8 +51,13 @@ def _commented(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
             if view is None:
                 raise UndefinedTableError(f'view "{name.name}" does not exist', position=name.position)
             return plan.CommentOn(replace(view, comment=text))
-        case ast.Commented.COLUMN if tables.view(name) is not None:
-            raise FeatureNotSupportedError("comments on a view's columns are not supported", position=name.position)
+        case ast.Commented.COLUMN if statement.part and (view := tables.view(name)):
+            find_column(view.as_table, statement.part.name, statement.part.position)
+            return plan.CommentOn(replace(view, columns=_with_comment(view.columns, statement.part.name, text)))
+        case ast.Commented.COLUMN if statement.part and not tables.has(name) and _is_composite(name):
+            return plan.CommentOn(_on_part_of_type(name, statement.part, text, tables, only_domain=False))
+        case ast.Commented.DOMAIN_CONSTRAINT if statement.part:
+            return plan.CommentOn(_on_part_of_type(name, statement.part, text, tables, only_domain=True))
     table = tables.find_stored(name) if statement.kind is ast.Commented.COLUMN else tables.find(name)
     if statement.part is None:
         return plan.CommentOn(replace(table, comment=text))
@@ -61,6 +67,27 @@ def _commented(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
         columns[ordinal] = replace(columns[ordinal], comment=text)
         return plan.CommentOn(replace(table, columns=tuple(columns)))
     return plan.CommentOn(_on_constraint(table, statement.part, text))
+
+
+def _is_composite(name: ast.TableName) -> bool:
+    found = user_type_with_schema(ast.TypeName(name.name, (), name.position, schema=name.schema))
+    return found is not None and bool(found[1].attributes)
+
+
+def _on_part_of_type(
+    name: ast.TableName, part: ast.Identifier, text: str | None, tables: TableNames, *, only_domain: bool
+) -> Schema:
+    """The schema with a comment on a constraint of a domain, or on an attribute of a composite type."""
+    schema, old = find_type(name, tables, only_domain=only_domain)
+    if only_domain and all(check.name != part.name for check in old.checks):
+        message = f'constraint "{part.name}" for domain {old.name} does not exist'
+        raise UndefinedObjectError(message, position=part.position)
+    if not only_domain and all(each.name != part.name for each in old.attributes):
+        message = f'column "{part.name}" of relation "{old.name}" does not exist'
+        raise UndefinedColumnError(message, position=part.position)
+    checks, attributes = _with_comment(old.checks, part.name, text), _with_comment(old.attributes, part.name, text)
+    new = replace(old, checks=checks, attributes=attributes)
+    return replace(schema, types=tuple(new if each is old else each for each in schema.types))
 
 
 def _on_index(name: ast.TableName, text: str | None, tables: TableNames) -> Table:

@@ -69,7 +69,7 @@ def changed_attributes(old: UserType, change: ast.ChangeAttributes, tables: Tabl
         elif isinstance(action, ast.DropColumn):
             del attributes[ordinal]
         elif isinstance(action, ast.SetType):
-            attributes[ordinal] = attribute(name, action.type)
+            attributes[ordinal] = replace(attribute(name, action.type), comment=attributes[ordinal].comment)
         else:
             attributes[ordinal] = replace(attributes[ordinal], name=action.new_name.name)
     return with_attributes(old, attributes)

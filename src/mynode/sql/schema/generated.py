@@ -16,7 +16,7 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_generated
 from mynode.sql.catalog.definitions import columns_in
-from mynode.sql.schema.indexes import immutable
+from mynode.sql.schema.indexes import immutable, uses_whole_row
 from mynode.sql.syntax import ast
 
 
@@ -34,6 +34,8 @@ def with_generated(table: Table, definition: ast.ColumnDefinition, ids: ColumnId
         "generation expression is not immutable",
         lambda node: bind_generated(node, column, table, row, ids),
     )
+    if uses_whole_row(text, table):
+        raise InvalidObjectDefinitionError("cannot use whole-row variable in column generation expression")
     for ordinal in columns_in(text, table):
         if table.columns[ordinal].generated is not None:
             raise InvalidObjectDefinitionError(

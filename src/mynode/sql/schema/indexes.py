@@ -27,7 +27,7 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
-from mynode.sql.binding.late import extensions, ranges
+from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
@@ -38,6 +38,7 @@ from mynode.sql.schema.operator_classes import with_checked_classes
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import is_stored
 
 _INDEX: Final = "idx"
@@ -85,6 +86,10 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
+    if any(uses_whole_row(text, table) for text in draft.expressions):
+        raise FeatureNotSupportedError("whole rows in indexes are not supported", hint="Name the columns.")
+    if draft.expressions and tables.catalog.routines:
+        draft = routines.with_copies(draft, tables.catalog)
     if draft.expressions and tables.catalog.additions:
         draft = extensions.with_copies(table, draft, tables.catalog.additions)
     draft = with_checked_classes(table, draft, tables.catalog.additions)
@@ -131,6 +136,15 @@ def immutable(
         hint = "Write the constant with a time zone, such as '2026-01-01 00:00+01'."
         raise InvalidObjectDefinitionError(message, hint=hint)
     return text, bound
+
+
+def uses_whole_row(text: str, table: Table) -> bool:
+    """Whether a stored expression uses the table's row as one value, whose meaning every new column would change."""
+    return any(
+        isinstance(node, ast.WholeRow)
+        or (isinstance(node, ast.ColumnReference) and table.ordinal_of(node.column) is None)
+        for node in ast.walk(parse_stored_expression(text))
+    )
 
 
 def change_expressions(table: Table, change: Callable[[str], str]) -> Table:

@@ -78,15 +78,16 @@ def create_view(statement: ast.CreateView, tables: TableNames) -> plan.CreateVie
         if view.key in tables.used_views and view.key in _reached(view, tables.catalog):
             raise InvalidTableDefinitionError(f'view "{name}" would depend on itself', position=position)
         _check_replacement(replaced.columns, view.columns, position)
-        kept = (replace(new, default=old.default) for old, new in zip(replaced.columns, view.columns, strict=False))
+        pairs = zip(replaced.columns, view.columns, strict=False)
+        kept = (replace(new, default=old.default, comment=old.comment) for old, new in pairs)
         view = replace(view, columns=(*kept, *view.columns[len(replaced.columns) :]))
-    return plan.CreateView(checked(view, tables.catalog), replaced)
+    return plan.CreateView(checked(view, tables.catalog, statement.check_position or position), replaced)
 
 
-def checked(view: View, catalog: Catalog) -> View:
+def checked(view: View, catalog: Catalog, position: int) -> View:
     """The view. Raises `FeatureNotSupportedError` if it has a CHECK OPTION, but cannot be written."""
     if view.check_option != "NONE":
-        writable_views.check_option_allowed(view, catalog)
+        writable_views.check_option_allowed(view, catalog, position)
     return view
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, WindowingError
 from mynode.relation.catalog import Catalog
@@ -15,6 +17,7 @@ from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.planning.stored_selects import binding
 from mynode.sql.syntax import ast
 
+_EVENTS = ("INSERT", "UPDATE", "DELETE")
 _NOT_SINGLE = "that do not select from a single table or view"
 
 
@@ -36,8 +39,11 @@ class Level(Frozen):
 
 def level_of(view: View, catalog: Catalog) -> Level | str:
     """The view as a level, or the reason why it is not simple."""
-    found = _level(view, catalog)
-    return f"Views {found} are not automatically updatable." if isinstance(found, str) else found
+    found: Level | str = catalog.derived.get((Level, view)) or _level(view, catalog)
+    if isinstance(found, str):
+        return f"Views {found} are not automatically updatable."
+    catalog.derived[Level, view] = found
+    return found
 
 
 def _level(view: View, catalog: Catalog) -> Level | str:
@@ -79,22 +85,28 @@ def _level(view: View, catalog: Catalog) -> Level | str:
     return Level(view, named, items, select.where, below, ordinals)
 
 
-def check_option_allowed(view: View, catalog: Catalog) -> None:
+def check_option_allowed(view: View, catalog: Catalog, position: int) -> None:
     """Raises `FeatureNotSupportedError` unless the view is simple and has a column that can be written."""
     level = level_of(view, catalog)
     if isinstance(level, str) or all(ordinal is None for ordinal in level.ordinals):
         raise FeatureNotSupportedError(
             "WITH CHECK OPTION is supported only on automatically updatable views",
+            position=position,
             hint=level if isinstance(level, str) else "The view has no updatable columns.",
         )
 
 
-def writable_columns(key: RelationKey, catalog: Catalog) -> frozenset[str]:
-    """The names of the columns of a table or view that can be written without triggers."""
-    if key in catalog.tables:
-        return frozenset(column.name for column in catalog.tables[key].columns)
-    level = level_of(catalog.views[key], catalog)
+def possible_events(
+    key: RelationKey, catalog: Catalog, *, with_triggers: bool, ordinals: Collection[int] | None = None
+) -> set[str]:
+    """Which of INSERT, UPDATE and DELETE a table or view accepts. The first two must write one of these columns."""
+    view = catalog.views.get(key)
+    if view is None:
+        return set(_EVENTS) if catalog.tables[key].query is None else set()
+    events = {event for event in _EVENTS if with_triggers and view.has_instead_of(event)}
+    level = level_of(view, catalog)
     if isinstance(level, str):
-        return frozenset()
-    below, pairs = writable_columns(level.below.key, catalog), zip(level.view.columns, level.ordinals, strict=True)
-    return frozenset(each.name for each, at in pairs if at is not None and level.below.columns[at].name in below)
+        return events
+    below = [at for own, at in enumerate(level.ordinals) if at is not None and (ordinals is None or own in ordinals)]
+    possible = possible_events(level.below.key, catalog, with_triggers=with_triggers, ordinals=below)
+    return events | (possible if below else possible & {"DELETE"})

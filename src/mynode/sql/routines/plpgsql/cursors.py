@@ -41,6 +41,14 @@ class Cursor:
         session.adopt_cursor(name, list(zip(result.names, result.types, strict=True)), result.rows[self._position :])
 
     @property
+    def current_keys(self) -> Row | None:
+        """The keys of the row at the position, for WHERE CURRENT OF; None if there is no such row."""
+        if self.row is None:
+            return None
+        keys = self.result.keys[self._position - 1] if self.result.keys else ()
+        return keys if isinstance(keys, tuple) else ()
+
+    @property
     def row(self) -> Row | None:
         """The row at the position."""
         return self.result.rows[self._position - 1] if 0 < self._position <= len(self.result.rows) else None

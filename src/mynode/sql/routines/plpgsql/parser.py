@@ -10,6 +10,7 @@ from bisect import bisect_left
 from collections import ChainMap
 from collections.abc import Callable, Container, Iterator
 from contextlib import contextmanager
+from itertools import pairwise
 from typing import Final
 
 from mynode.base.limits import MAX_NESTING
@@ -102,6 +103,7 @@ class _Parser:
         self._at = 0
         self._line_ends = [offset for offset, character in enumerate(with_pauses(routine.body)) if character == "\n"]
         self._on_conflict = "error"
+        self._has_current_of = ("current", "of") in pairwise(token.text.lower() for token in self._tokens)
         self._variables: list[nodes.Variable] = []
         outermost: dict[str, int] = {}
         self._scope = ChainMap(outermost)
@@ -189,7 +191,9 @@ class _Parser:
 
     # --- SQL ----------------------------------------------------------------------------------------------------------
 
-    def _sql(self, tokens: list[Token], text: str | None = None, *, is_expression: bool = False) -> Sql:
+    def _sql(
+        self, tokens: list[Token], text: str | None = None, *, is_expression: bool = False, is_cursor: bool = False
+    ) -> Sql:
         words = {token.value for token in tokens if _is_name(token)}
         names: dict[tuple[str, ...], int] = {(word,): self._scope[word] for word in words if word in self._scope}
         for label, _, variables in self._labels:
@@ -197,6 +201,7 @@ class _Parser:
                 names.update({(label, word): variables[word] for word in words if word in variables})
         text = text or self._text_of(tokens)
         sql = Sql(text, names, self._parameters, is_expression=is_expression, on_conflict=self._on_conflict)
+        sql.wants_keys = is_cursor and self._has_current_of
         sql.check_syntax()
         return sql
 
@@ -209,10 +214,10 @@ class _Parser:
             found.append(self._expression(",", *ends))
         return tuple(found)
 
-    def _query(self, end: str) -> nodes.Query:
+    def _query(self, end: str, *, is_cursor: bool = False) -> nodes.Query:
         """A query, or `EXECUTE text [USING arguments]`."""
         if not self._accept("execute"):
-            return self._sql(self._skip_to((end,)))
+            return self._sql(self._skip_to((end,)), is_cursor=is_cursor)
         text = self._expression("using", end)
         return nodes.Dynamic(text, self._expressions(end) if self._accept("using") else ())
 
@@ -312,7 +317,7 @@ class _Parser:
             if parameters:
                 self._expect(")")
             self._expect("for", "is")
-            query = self._sql(self._skip_to((";",)))
+            query = self._sql(self._skip_to((";",)), is_cursor=True)
         slot = self._declare(nodes.Variable(name, _REFCURSOR, line=line))
         self._cursors[slot] = query, parameters
         return [*parameters.values(), slot]
@@ -615,7 +620,7 @@ class _Parser:
             self._accept("no")
             self._accept("scroll")
             self._expect("for")
-            return nodes.Open(cursor, self._query(";"), line=line)
+            return nodes.Open(cursor, self._query(";", is_cursor=True), line=line)
         query, parameters = self._cursors[cursor]
         name, slots = self._variables[cursor].name, list(parameters.values())
         arguments: dict[int, Sql] = {}

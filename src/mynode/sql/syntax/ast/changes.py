@@ -113,6 +113,7 @@ class Update(Located):
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]
     position: int
+    current_of: Identifier | None = None
 
 
 class Delete(Located):
@@ -124,6 +125,7 @@ class Delete(Located):
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]
     position: int
+    current_of: Identifier | None = None
 
 
 Change: TypeAlias = Insert | Update | Delete

@@ -264,6 +264,7 @@ class Query(Located):
         limit: None for LIMIT ALL. `FETCH FIRST ROW ONLY` is LIMIT 1.
         as_of: the version or text in AS OF SYSTEM TIME. Only the query of a whole statement has it.
         with_ties: whether `limit` comes from a FETCH ... WITH TIES.
+        with_keys: a SELECT gets a last column with the keys of its tables' rows, for WHERE CURRENT OF.
     """
 
     body: QueryBody
@@ -275,3 +276,4 @@ class Query(Located):
     as_of: IntegerLiteral | StringLiteral | None = None
     with_ties: bool = False
     locking: tuple[Locking, ...] = ()
+    with_keys: bool = False

@@ -623,6 +623,7 @@ class CreateView(Located):
 
     Attributes:
         text: the text of the query, for `mynode.sql.syntax.parser.parse_stored_query`.
+        check_position: where WITH CHECK OPTION begins.
     """
 
     view: TableName
@@ -632,6 +633,7 @@ class CreateView(Located):
     text: str
     position: int
     options: ViewOptions = ()
+    check_position: int | None = None
 
 
 class SetViewOptions(Located):
@@ -673,6 +675,7 @@ class Commented(Enum):
     COLUMN = "COLUMN"
     CONSTRAINT = "CONSTRAINT"
     LARGE_OBJECT = "LARGE"
+    DOMAIN_CONSTRAINT = "CONSTRAINT ON DOMAIN"
 
 
 class CommentOn(Located):

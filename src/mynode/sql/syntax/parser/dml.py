@@ -114,8 +114,8 @@ def parse_update(cursor: Cursor) -> ast.Update:
     table = parse_changed_table(cursor)
     assignments = parse_set(cursor)
     sources = parse_sources(cursor) if cursor.accept("FROM") else ()
-    where = _parse_where(cursor)
-    return ast.Update(table, assignments, sources, where, _parse_returning(cursor), (), position)
+    where, current_of = _parse_rows(cursor)
+    return ast.Update(table, assignments, sources, where, _parse_returning(cursor), (), position, current_of)
 
 
 def parse_delete(cursor: Cursor) -> ast.Delete:
@@ -124,8 +124,8 @@ def parse_delete(cursor: Cursor) -> ast.Delete:
     cursor.expect("FROM")
     table = parse_changed_table(cursor)
     sources = parse_sources(cursor) if cursor.accept("USING") else ()
-    where = _parse_where(cursor)
-    return ast.Delete(table, sources, where, _parse_returning(cursor), (), position)
+    where, current_of = _parse_rows(cursor)
+    return ast.Delete(table, sources, where, _parse_returning(cursor), (), position, current_of)
 
 
 # --- shared parts ---------------------------------------------------------------------------------------------------
@@ -188,6 +188,18 @@ def _parse_value(cursor: Cursor) -> ast.Expression | ast.Default:
 
 def _parse_where(cursor: Cursor) -> ast.Expression | None:
     return parse_expression(cursor) if cursor.accept("WHERE") else None
+
+
+def _parse_rows(cursor: Cursor) -> tuple[ast.Expression | None, ast.Identifier | None]:
+    """`[WHERE {condition | CURRENT OF cursor}]`."""
+    if not cursor.accept("WHERE"):
+        return None, None
+    if cursor.token.text.upper() != "CURRENT" or cursor.following.text.upper() != "OF":
+        return parse_expression(cursor), None
+    cursor.advance()
+    cursor.advance()
+    name = cursor.name("a cursor name")
+    return None, ast.Identifier(name.value, name.position)
 
 
 def _parse_returning(cursor: Cursor) -> tuple[ast.SelectItem, ...]:

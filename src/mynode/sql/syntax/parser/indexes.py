@@ -126,7 +126,7 @@ def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:
     if cursor.accept("("):
         value = parse_stored_expression(cursor)
         cursor.expect(")")
-    elif cursor.following.symbol == "(":
+    elif cursor.following.symbol in ("(", "."):
         with cursor.without_parameters():
             call = parse_expression(cursor, precedence.CAST)
         value = ast.StoredExpression(call, cursor.text_since(start))

@@ -20,7 +20,7 @@ _OF_VACUUM: Final = _OF_ANALYZE | {
 
 
 def parse_comment(cursor: Cursor) -> ast.CommentOn:
-    """`COMMENT ON {kind name | COLUMN table.column | CONSTRAINT name ON table} IS {'text' | NULL}`."""
+    """`COMMENT ON {kind name | COLUMN table.column | CONSTRAINT name ON [DOMAIN] name} IS {'text' | NULL}`."""
     position = cursor.advance().position
     cursor.expect("ON")
     kind = _COMMENTED.get(cursor.token.value.upper())
@@ -41,6 +41,8 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
         part = ast.Identifier(name.value, name.position)
         cursor.expect("ON")
         relation = parse_table(cursor)
+        if (relation.schema, relation.name) == (None, "domain") and cursor.symbol != "IS":
+            kind, relation = ast.Commented.DOMAIN_CONSTRAINT, parse_table(cursor)
     elif kind is ast.Commented.LARGE_OBJECT:
         cursor.expect_word("OBJECT")
         relation = parse_large_object(cursor)

@@ -25,12 +25,13 @@ def parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast
     with cursor.without_parameters():
         query = parse_query(cursor)
     text = cursor.text_since(start)
+    check_position = cursor.token.position if cursor.symbol == "WITH" else None
     if cursor.accept("WITH"):
         level = "CASCADED" if cursor.symbol == "CHECK" else cursor.expect_word("LOCAL", "CASCADED")
         cursor.expect("CHECK")
         cursor.expect_word("OPTION")
         options = (*(each for each in options if each[0] != "check_option"), ("check_option", level.lower()))
-    return ast.CreateView(view, or_replace, columns, query, text, position, options)
+    return ast.CreateView(view, or_replace, columns, query, text, position, options, check_position)
 
 
 def parse_view_options(cursor: Cursor, *, with_values: bool) -> ast.ViewOptions:

@@ -1,0 +1,60 @@
+"""WHERE CURRENT OF: the condition for the row that a cursor has returned last.
+
+Such a cursor gets the keys of its rows as a hidden last column (`ast.Query.with_keys`). The condition compares the
+primary key if it can, so that a loop over a cursor does not read the whole table for each row.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from mynode.base.sql_errors import InvalidCursorStateError
+from mynode.relation.keys import row_prefix
+from mynode.relation.rows import TableRows
+from mynode.relation.schema import Table
+from mynode.sql import plan
+from mynode.sql.binding.late import partitions
+from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.system import settings_of
+from mynode.sql.plan.expressions import And, Call, ColumnValue, Expression
+from mynode.values.types import BYTEA, TEXT, Value
+
+
+def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: TableNames) -> Expression:
+    """The condition over the scan's columns. `cursor` computes the name."""
+    table = scan.table
+    stored = [table] if table.partitioning is None else partitions.with_partitions(table, tables)
+    find = partial(_current_key, table, tuple(row_prefix(each.id) for each in stored))
+    if table.primary_key is None or table.partitioning is not None:
+        key = Function("current_key", (TEXT,), BYTEA, find, takes_context=True)
+        return calls.comparison("=", ColumnValue(replace(scan.columns[-1], type=BYTEA)), Call(key, (cursor,)), 0)
+    rows = TableRows(table)
+
+    def value(ordinal: int, context: ExecutionContext, name: str) -> Value:
+        record = context.transaction.get(find(context, name))
+        return None if record is None else rows.decode(record)[ordinal]
+
+    tests = []
+    for ordinal in table.primary_key.columns:
+        column = scan.table_columns[ordinal]
+        part = Function("current_of", (TEXT,), column.type, partial(value, ordinal), nullable=True, takes_context=True)
+        tests.append(calls.comparison("=", ColumnValue(column), Call(part, (cursor,)), 0))
+    return tests[0] if len(tests) == 1 else And(tuple(tests))
+
+
+def _current_key(table: Table, prefixes: tuple[bytes, ...], context: ExecutionContext, name: str) -> bytes:
+    own = None if context.routines is None else context.routines.activation.cursors.get(name)
+    keys = settings_of(context).current_keys(name) if own is None else own.current_keys
+    if keys is None:
+        raise InvalidCursorStateError(f'cursor "{name}" is not positioned on a row')
+    found = [key for key in keys if isinstance(key, bytes) and key.startswith(prefixes)]
+    if len(found) != 1:
+        raise InvalidCursorStateError(
+            f'cursor "{name}" is not a simply updatable scan of table "{table.name}"',
+            hint="Declare the cursor with FOR UPDATE, for a query that names the table once.",
+        )
+    return found[0]

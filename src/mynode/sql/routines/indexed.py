@@ -1,0 +1,263 @@
+"""User-defined functions in indexes.
+
+PostgreSQL trusts the word IMMUTABLE, and a function that breaks the promise damages its indexes. Here an index stores
+copies of everything that its functions can use (`Copies`), and computes its entries in a database that has nothing
+else: no table, no session, no clock and no random numbers (`Sandbox`). So the entries of a row are always the same.
+
+A statement that changes an original also rebuilds the index (`with_rebuilt_indexes`).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import Context
+from dataclasses import replace
+from datetime import timedelta, timezone
+from functools import lru_cache
+from random import Random
+from typing import Final, TypeVar
+from zoneinfo import ZoneInfo
+
+import msgspec
+
+from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
+from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, SqlError, UndefinedTableError
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog, current_table
+from mynode.relation.catalog_codec import decode_schema, encode_schema
+from mynode.relation.extensions import Added, Additions, Collation, Configuration, Dictionary, Extension
+from mynode.relation.index_build import create_index, drop_index
+from mynode.relation.names import PUBLIC, is_temporary, search_path, use_search_path
+from mynode.relation.roles import SUPERUSER_ID
+from mynode.relation.routines import USUAL_GRANTS, Routine
+from mynode.relation.schema import NO_ID, Index, Schema, Table, UserType
+from mynode.sql.binding.dependencies import Kind, functions_named, names_in
+from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.names import current_catalog, use_types
+from mynode.sql.binding.privileges import current_role, reads_all
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.functions.late import MEMBERS
+from mynode.sql.routines.data_types import TRIGGER
+from mynode.sql.routines.dependents import types_of
+from mynode.sql.routines.settings import WITHOUT_SESSION
+from mynode.storage.tree import Tree
+from mynode.values.datetimes import EPOCH_UTC
+from mynode.values.time_zones import session_zone, use_session_zone, zone_named
+from mynode.values.types import SqlType
+
+T = TypeVar("T")
+Owned = TypeVar("Owned", Routine, UserType, Collation, Configuration, Dictionary, Extension)
+
+_WORD: Final = re.compile(r"\w+")
+_KEPT_SANDBOXES: Final = 64
+_AS_ARGUMENTS: Final = "Pass the function everything that it needs as arguments."
+
+
+class Copies(Frozen):
+    """What `Index.routine_copies` holds, as a msgpack array. Add new fields at the end, with defaults.
+
+    Attributes:
+        path, zone: the search path and the time zone (a name, or seconds east of UTC) of the index's creator.
+        schemas: their records, with only the types that are needed.
+    """
+
+    path: tuple[str, ...]
+    zone: str | int
+    routines: tuple[Routine, ...] = ()
+    schemas: tuple[bytes, ...] = ()
+    additions: Additions = Additions()
+
+
+# --- making copies ----------------------------------------------------------------------------------------------------
+
+
+def with_copies(index: Index, catalog: Catalog) -> Index:
+    """A new index with the copies that its expressions need. Raises `FeatureNotSupportedError`."""
+    zone = session_zone()
+    seconds = int((zone.utcoffset(None) or timedelta()).total_seconds())
+    path = tuple(each for each in search_path() if not is_temporary(each))
+    copies = _copies(index, catalog, Copies(path, zone.key if isinstance(zone, ZoneInfo) else seconds))
+    if copies is None:
+        return index
+    for routine in _named(index, catalog):
+        if others := [name for name, _ in routine.settings if name not in WITHOUT_SESSION]:
+            raise FeatureNotSupportedError(f'function {routine.name} cannot SET "{others[0]}" in an index')
+    return replace(index, routine_copies=copies)
+
+
+def _named(index: Index, catalog: Catalog) -> list[Routine]:
+    names = (name for text in index.expressions for name in names_in(text) if name.kind is Kind.FUNCTION)
+    return [routine for name in names for routine in functions_named(name, catalog)]
+
+
+def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
+    """None if the index calls no routine. A body is resolved only when it runs, so all its words count as names.
+
+    Nothing stops a migration from dropping a function that a body calls. Its old copy stays until the name is back.
+    """
+    routines = {each.id: each for each in _named(index, catalog)}
+    if not routines:
+        return None
+    names = {each.name for each in catalog.routines.values()}
+    candidates = [*(each for each in old.routines if each.name not in names), *catalog.routines.values()]
+    types: dict[int, UserType] = {}
+    words = _words(*index.expressions)
+    found = 0
+    while found < len(routines) + len(types):
+        found = len(routines) + len(types)
+        for each in routines.values():
+            words |= _words(each.body, *(parameter.default for parameter in each.parameters))
+        for own in (base for type_ in types.values() for base in type_.lineage()):
+            words |= _words(own.default, *(check.condition for check in own.checks))
+        parts = {part for each in routines.values() for part in each.parts}
+        oids = {type_ for each in routines.values() for type_ in types_of(each)}
+        for each in candidates:
+            if each.id in parts or (_words(each.name) <= words and each.kind != "procedure" and each.result != TRIGGER):
+                routines[each.id] = each
+        for own in (own for schema in catalog.schemas.values() for own in schema.types):
+            if _words(own.name) <= words or own.oid in oids or own.type.array_oid in oids:
+                types[own.oid] = own
+    dropped = (each for each in old.additions.extensions if catalog.additions.extension(each.name) is None)
+    extensions = tuple(sorted((*catalog.additions.extensions, *dropped), key=lambda each: each.id))
+    additions = replace(catalog.additions, extensions=extensions)
+    additions = additions.changed(lambda each: _anonymous(each) if _is_needed(each, words) else None)
+    homes = {*(each.schema for each in routines.values()), *(each.schema for each in additions.all())}
+    schemas = [
+        encode_schema(Schema(NO_ID, name, types=kept))
+        for name, schema in sorted(catalog.schemas.items())
+        if (kept := tuple(_anonymous(own) for own in schema.types if own.oid in types)) or name in homes
+    ]
+    plain = [
+        replace(_anonymous(each), grants=USUAL_GRANTS, is_definer=False, parallel="u", cost=None, rows=None)
+        for _, each in sorted(routines.items())
+    ]
+    return msgspec.msgpack.encode(Copies(old.path, old.zone, tuple(plain), tuple(schemas), additions))
+
+
+def _words(*texts: str | None) -> set[str]:
+    return {word for text in texts for word in _WORD.findall((text or "").lower())}
+
+
+def _is_needed(added: Added, words: set[str]) -> bool:
+    if not isinstance(added, Extension):
+        return _words(added.name) <= words
+    names = MEMBERS[added.name][1].split() if added.name in MEMBERS else []
+    return any(_words(name) <= words for name in names)  # An operator has no words.
+
+
+def _anonymous(original: Owned) -> Owned:
+    return replace(original, owner=SUPERUSER_ID, comment=None)
+
+
+@lru_cache(_KEPT_SANDBOXES)
+def _decoded(copies: bytes) -> Copies:
+    return msgspec.msgpack.decode(copies, type=Copies)
+
+
+def _renewed(index: Index, catalog: Catalog) -> bytes | None:
+    """The copies as they would be made of this catalog."""
+    key = (Copies, index.expressions, index.routine_copies)
+    if key not in catalog.derived:
+        catalog.derived[key] = _copies(index, catalog, _decoded(index.routine_copies))
+    found: bytes | None = catalog.derived[key]
+    return found
+
+
+# --- using them -------------------------------------------------------------------------------------------------------
+
+
+class Sandbox:
+    """A database that has only the copies. `column_types` replace their older versions, as during ALTER TYPE."""
+
+    def __init__(self, copies: Copies, column_types: tuple[SqlType, ...]) -> None:
+        newest = {type_.oid: type_ for type_ in column_types}
+        schemas = {PUBLIC: Schema(NO_ID, PUBLIC)}
+        for schema in filter(None, map(decode_schema, copies.schemas)):
+            types = tuple(replace(own, type=newest.get(own.type.oid, own.type)) for own in schema.types)
+            schemas[schema.name] = replace(schema, types=types)
+        routines = {each.id: each for each in copies.routines}
+        self.catalog = Catalog(0, {}, schemas=schemas, routines=routines, additions=copies.additions, is_sandbox=True)
+        self._view = ReadView(0, Tree.empty())
+        self._variables = Context()
+        self._variables.run(use_types, self.catalog)
+        self._variables.run(use_search_path, tuple(dict.fromkeys((*copies.path, *schemas))))
+        zone = zone_named(copies.zone) if isinstance(copies.zone, str) else timezone(timedelta(seconds=copies.zone))
+        self._variables.run(use_session_zone, zone)
+        self._random = Random(0)
+
+    def run(self, work: Callable[[ExecutionContext], T]) -> T:
+        """Do the work where nothing of the session is visible. Raises its `SqlError`."""
+        context = ExecutionContext(Transaction(self._view, record_reads=False), (), EPOCH_UTC, self._random)
+        context.load_catalog = lambda _: self.catalog
+        try:
+            return self._variables.copy().run(work, context)
+        except UndefinedTableError as error:
+            refusal = FeatureNotSupportedError("a function in an index cannot use tables or views", hint=_AS_ARGUMENTS)
+            refusal.context = error.context
+            raise refusal from None
+
+
+def sandbox_of(table: Table, index: Index) -> Sandbox:
+    """Where the index computes its entries."""
+    singles = (column.type.element or column.type for column in table.columns)
+    return _sandbox(index.routine_copies, tuple(each for each in singles if each.labels or each.fields))
+
+
+@lru_cache(_KEPT_SANDBOXES)
+def _sandbox(copies: bytes, column_types: tuple[SqlType, ...]) -> Sandbox:
+    return Sandbox(_decoded(copies), column_types)
+
+
+@contextmanager
+def binding_index(table: Table, index: Index) -> Iterator[None]:
+    """A block for binding the index. Its calls equal those of a query only if its copies equal the originals."""
+    catalog, token = current_catalog(), CALLED.set([])
+    is_current = catalog.is_sandbox or _renewed(index, catalog) == index.routine_copies
+    try:
+        use_types(catalog if is_current else sandbox_of(table, index).catalog)
+        yield
+    finally:
+        use_types(catalog)
+        CALLED.reset(token)
+
+
+# --- following the originals ------------------------------------------------------------------------------------------
+
+
+def _indexes(catalog: Catalog) -> list[tuple[Table, Index]]:
+    return [(table, index) for table in catalog.tables.values() for index in table.indexes if index.routine_copies]
+
+
+def with_rebuilt_indexes(execute: Execute, before: Catalog) -> Execute:
+    """Wrap a statement that can change routines, types or extensions."""
+    if not _indexes(before):
+        return execute
+
+    def run(context: ExecutionContext) -> Execution:
+        completion = yield from execute(context)
+        catalog = context.unrecorded_catalog()
+        for table, index in _indexes(catalog) if catalog.version != before.version else ():
+            copies = _renewed(index, catalog)
+            if index.is_ready and copies is not None and copies != index.routine_copies:
+                _rebuild(table, index, replace(index, id=NO_ID, routine_copies=copies), context)
+        return completion
+
+    return run
+
+
+def _rebuild(table: Table, old: Index, new: Index, context: ExecutionContext) -> None:
+    transaction, catalog = context.transaction, context.unrecorded_catalog()
+    table = drop_index(transaction, current_table(transaction, table.key) or unreachable("it is in the catalog"), old)
+    try:
+        create_index(transaction, table, new, online=False)
+    except SqlError as error:
+        if reads_all(catalog, current_role(catalog), table):
+            error.hint = error.hint or f'Index "{old.name}" depends on what this statement changes.'
+            raise
+        raise InsufficientPrivilegeError(  # The error could quote a row.
+            f'index "{old.name}" could not be rebuilt', hint="A role that may read the whole table sees the reason."
+        ) from None
