@@ -22,6 +22,7 @@ import mynode.transactions.advisory
 import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
+from mynode.actors.auxiliary.collector import CollectorActor
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryFile
@@ -30,6 +31,8 @@ from mynode.client.retry import RetryState
 from mynode.client.session import Session
 from mynode.client.statement import Statement
 from mynode.machine.machine import Machine
+from mynode.machine.staging import Staging
+from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.postgres.connection import PostgresConnection
@@ -76,6 +79,7 @@ def calm(*workloads):
     return Focus(workloads, is_calm=True)
 
 
+LARGE = faulty("large transactions")
 BUGS = {
     "storage": [
         Bug("acknowledged before it is durable", RaftLog, "_write_batch", "self._file.sync()", "pass"),
@@ -310,6 +314,13 @@ BUGS = {
             "take(its_own[::-1])",
             faulty("notifications"),
         ),
+    ],
+    "large transactions": [
+        Bug("validation overlooks what is not folded yet", Staging, "seen", "if self.overlays", "if False", LARGE),
+        Bug("a scan overlooks what is not folded yet", OverlaidTree, "leaves", "if not overlays", "if True", LARGE),
+        Bug("a fold overwrites later writes", Staging, "fold", "_version(editor, key) < overlay.version", "1", LARGE),
+        Bug("a restart forgets what is not folded yet", Staging, "__init__", "overlays_of(tree)", "()", LARGE),
+        Bug("abandoned parts stay", CollectorActor, "_look", "await self._give_up_staged()", "pass", LARGE),
     ],
     "client": [
         Bug(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from mynode.base.errors import ConfigError
@@ -13,6 +15,7 @@ from mynode.verification.checkers.locks import (
     check_listeners,
     check_mutex,
     check_queues,
+    check_rewrites,
 )
 from mynode.verification.workloads.clients import choose_workloads
 
@@ -42,6 +45,7 @@ def hold(turn):
 
 
 BROKEN_ORDER = "notifications missing, repeated or out of order"
+check_two_rows = partial(check_rewrites, rows=2)
 CASES = [
     (check_calm, [failed("add", None, "40P01"), failed("add", None, level=Level.REPEATABLE_READ)], ""),
     (check_calm, [failed("add", None)], "40001 at READ COMMITTED without a fault"),
@@ -55,6 +59,10 @@ CASES = [
     (check_counter, [lost("add", None), done("read", 1, (1, 2)), done("add", 1, (3, 4))], "counter went back"),
     (check_counter, [failed("add", None), done("read", 1)], "counted too much"),
     (check_counter, [done("add", 2)], "counted too much"),
+    (check_two_rows, [done("add", (1, (1, 1))), done("add", (2, None)), done("read", (2, (1, 1)))], ""),
+    (check_two_rows, [lost("add", None), done("read", (0, (1, 0)))], "part of a large transaction"),
+    (check_two_rows, [done("read", (0, (0,)))], "part of a large transaction"),
+    (check_two_rows, [done("add", (1, (1, 1))), done("add", (1, None))], "lost update"),
     (check_listeners, [done("listen", (4, 6, (4, 5, 6, 7))), done("listen", (4, 4, ()))], ""),
     (check_listeners, [done("listen", (4, None, (5,))), done("listen", (4, None, ()))], ""),
     (check_listeners, [done("listen", (4, 7, (5, 7)))], BROKEN_ORDER),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import accumulate
 from typing import Any, Final
 
@@ -49,6 +50,21 @@ def check_counter(history: Sequence[Operation]) -> list[Anomaly]:
             other, _ = seen[highest.index(highest[earlier - 1])]
             anomalies.append(Anomaly("counter went back", (other, operation)))
     return anomalies
+
+
+def check_rewrites(history: Sequence[Operation], rows: int) -> list[Anomaly]:
+    """A rewrite of all `rows` is seen whole or not at all, and the counter in one of them passes `check_counter`.
+
+    The value is `[counter [rewrites …]]`, with how often each row was rewritten. For example, `read [7 [3 3 2]]` has
+    seen a part of the third rewrite. An `add` that changes only the counter has nil instead of the list.
+    """
+    seen = dict(_done(history, "add", "read"))
+    anomalies = [
+        Anomaly("part of a large transaction", (operation,))
+        for operation, (_, rewrites) in seen.items()
+        if rewrites is not None and (len(rewrites) != rows or len(set(rewrites)) > 1)
+    ]
+    return anomalies + check_counter([replace(each, value=seen[each][0]) if each in seen else each for each in history])
 
 
 def check_listeners(history: Iterable[Operation]) -> list[Anomaly]:

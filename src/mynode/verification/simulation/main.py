@@ -8,6 +8,7 @@ data is read once more through every node. A run passes if
 - each workload of `mynode.verification.workloads` passes its checker: lists, accounts, queues, locks, notifications and
   others,
 - every change is there, or not there, as the client reported,
+- no large transaction is left staged or partly folded,
 - and all nodes hold the same data.
 
 The seed decides everything: the same seed always gives the same run and the same output.
@@ -40,6 +41,8 @@ from mynode.base.pausing import counted_turns
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.machine import staging
+from mynode.mvcc.overlay import overlays_of
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.session.api import Row
@@ -69,6 +72,8 @@ OPERATION_TIMEOUT_S: Final = 6.0
 HEAL_TIMEOUT_S: Final = 60.0
 CALLS_PER_TURN: Final = 5
 """Far fewer than in production, so that even the short statements here are interrupted by other tasks."""
+SMALL_PARTS: Final = {"STAGED_PART_WRITES": 3, "FOLDED_WRITES": 6}
+"""Far smaller than in production, so that statements and faults meet large transactions that are partly folded."""
 _POLL_INTERVAL_S: Final = 0.05
 
 Say = Callable[[str], None]
@@ -169,7 +174,7 @@ def simulate(
             the cluster does not work after all faults are repaired.
         Exception: whatever a node or a client raised.
     """
-    with deterministic_scheduling(seed), counted_turns(CALLS_PER_TURN):
+    with deterministic_scheduling(seed), counted_turns(CALLS_PER_TURN), patch.dict(vars(staging), SMALL_PARTS):
         simulation = _Simulation(seed, say, lease_reads, recorder, focus)
         trio.run(simulation.run, steps, clock=MockClock(autojump_threshold=0))
 
@@ -291,11 +296,11 @@ class _Simulation:
         self._contradictions = self._ledger.judge(_numbers(rows), _numbers(tallies))
         while True:
             views = {node_id: cluster.nodes[node_id].newest_view.at_least(0) for node_id in voters}
-            states = {node_id: _state(view) for node_id, view in views.items() if view is not None}
-            if len({version for version, _ in states.values()}) == 1:
+            known = {node_id: view for node_id, view in views.items() if view is not None}
+            if len({view.version for view in known.values()}) == 1 and not any(map(_has_staged_writes, known.values())):
                 break
             await trio.sleep(_POLL_INTERVAL_S)
-        self._compare(states)
+        self._compare({node_id: _state(view) for node_id, view in known.items()})
 
     def _compare(self, states: dict[NodeId, tuple[Version, str]]) -> None:
         if len(set(states.values())) > 1:
@@ -326,6 +331,11 @@ def _state(view: ReadView) -> tuple[Version, str]:
     for key, (version, value) in view.tree.scan(b"", None):
         digest.update(repr((key, version, value)).encode())
     return view.version, digest.hexdigest()[:16]
+
+
+def _has_staged_writes(view: ReadView) -> bool:
+    """Whether a large transaction is still to be folded or given up."""
+    return bool(overlays_of(view.tree) or staging.unpublished(view.tree))
 
 
 def _reader(client: SqlClient) -> Callable[[int], Awaitable[int]]:

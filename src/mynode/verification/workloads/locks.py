@@ -21,6 +21,7 @@ from mynode.verification.checkers.locks import (
     check_listeners,
     check_mutex,
     check_queues,
+    check_rewrites,
 )
 from mynode.verification.workloads.basic import Keys, Lists, OnCall, Plan, Workload, list_tables
 from mynode.verification.workloads.databases import Call, Database, Execute, NotDone, Rows, Surprise, Unknown
@@ -164,6 +165,66 @@ class Notifications(Counters):
 
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return [*check_counter(history), *check_listeners(history)]
+
+
+class LargeTransactions(Workload):
+    """Transactions that exceed `work_mem` rewrite a whole table, while others read it, change one row, or vacuum it.
+
+    Both kinds of writers add to a counter in the last row, which waits longest to be folded.
+    """
+
+    name = "large transactions"
+    _ROWS: ClassVar = 12
+    tables = (
+        "CREATE TABLE sheet (id INTEGER PRIMARY KEY, n INTEGER NOT NULL, rewrites INTEGER NOT NULL, filler TEXT)",
+        "CREATE INDEX ON sheet (rewrites)",
+        f"INSERT INTO sheet SELECT id, 0, 0, repeat('x', 8000) FROM generate_series(1, {_ROWS}) AS id",
+    )
+    levels = _MIXED
+    _REWRITE: ClassVar = "UPDATE sheet SET n = n + 1, rewrites = rewrites + 1 RETURNING id, n, rewrites"
+    _ORDERS: ClassVar = ("ORDER BY id", "ORDER BY id DESC", "WHERE rewrites BETWEEN 0 AND 1000000 ORDER BY rewrites")
+
+    def choose(self, random: Random) -> Plan:
+        if random.random() < 0.03:
+            return "vacuum", None
+        if random.random() < 0.4:
+            return "read", random.randrange(len(self._ORDERS))
+        return "add", (random.choice(("alone", "alone", "all", "all", "undone")), random.choice(_PAUSES_MS))
+
+    async def run(self, database: Database, function: str, asked: Value) -> Value:
+        if function == "vacuum":
+            await database.execute("VACUUM FULL sheet")
+            return asked
+        if function == "read":
+            assert isinstance(asked, int)
+            return self._value(await database.execute(f"SELECT id, n, rewrites FROM sheet {self._ORDERS[asked]}"))
+        assert isinstance(asked, tuple)
+        way, pause_ms = asked
+        if way == "alone":
+            update = "UPDATE sheet SET n = n + 1 WHERE id = $1 RETURNING n"
+            return _number(await database.execute(update, self._ROWS)), None
+        async with database.transaction() as execute:
+            await execute("SET LOCAL work_mem = '64kB'")
+            if way == "undone":  # these writes have reached the temporary file, and nobody may see them
+                await execute("SAVEPOINT attempt")
+                await execute("UPDATE sheet SET n = n + 1000000, rewrites = id")
+                await execute("ROLLBACK TO attempt")
+            rows = await execute(self._REWRITE)
+            await self.pauses.pause(pause_ms)
+        return self._value(rows)
+
+    def _value(self, rows: Rows) -> Value:
+        numbers = [[int(str(value)) for value in row] for row in rows]
+        counter = sum(n for row, n, _ in numbers if row == self._ROWS)
+        return counter, tuple(rewrites for _, _, rewrites in numbers)
+
+    def last(self) -> Iterator[Plan]:
+        yield "add", ("all", 0)
+        for order in range(len(self._ORDERS)):
+            yield "read", order
+
+    def check(self, history: Sequence[Operation]) -> list[Anomaly]:
+        return check_rewrites(history, self._ROWS)
 
 
 class Transfers(Workload):
@@ -422,4 +483,5 @@ LOCK_WORKLOADS: Final[Sequence[type[Workload]]] = (
     Queues,
     Mutex,
     Notifications,
+    LargeTransactions,
 )
