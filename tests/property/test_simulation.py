@@ -55,6 +55,11 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
     assert max(sizes) > 1
 
 
+@pytest.mark.parametrize("seed", range(100) if IS_SOAK else [1])
+def test_large_transactions_are_whole_under_faults(seed):
+    simulate(seed, 6 if IS_SOAK else 1, lambda _: None, focus=Focus(("large transactions",)))
+
+
 @SHARES_A_RUN
 def test_a_seed_is_one_run_to_the_byte() -> None:
     """Also in another process, whose hashes of bytes and texts differ."""
@@ -67,10 +72,10 @@ def test_the_command_fails_with_the_verdict(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(mynode.machine.machine, "conflict", lambda *_: None)
-    assert run_simulations(0, 1, 200) == 1
+    assert run_simulations(1, 1, 200, focus=Focus(("write skew",))) == 1
     out = capsys.readouterr().out
-    assert re.search("^FAILED: (this history is not|a client reported)", out, re.MULTILINE)
-    assert re.search(r"\nagain: mynode simulate --seed \d+ --steps 1\n\Z", out)
+    assert "\nFAILED: this history is not correct\n" in out
+    assert re.search(r"\nagain: mynode simulate --seed \d+ --steps 1 --workload 'write skew'\n\Z", out)
 
 
 # --- the judge --------------------------------------------------------------------------------------------------------
