@@ -6,8 +6,8 @@ import trio
 
 from mynode.base.errors import NotYetError
 from mynode.base.ids import NodeId
-from mynode.base.limits import FOLLOWER_PATIENCE_TICKS, TICK_MS
-from mynode.console.lessons.stage import Stage
+from mynode.base.limits import TICK_MS
+from mynode.console.lessons.stage import PATIENCE_TICKS, Stage
 from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
 
@@ -91,7 +91,7 @@ async def snapshot(stage: Stage) -> None:
     away = leader % 5 + 1
     await stage.cluster.kill(away)
     behind = stage.commit(leader)
-    await trio.sleep(FOLLOWER_PATIENCE_TICKS * TICK_MS / 1_000 + 1)
+    await trio.sleep(PATIENCE_TICKS * TICK_MS / 1_000 + 1)
     number = 0
     while stage.cluster.nodes[leader].raft.status().first_index <= behind + 1:
         await stage.run(f"INSERT INTO note VALUES ({number}, '{'x' * 500}')", at=leader)

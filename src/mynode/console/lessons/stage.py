@@ -22,6 +22,8 @@ from mynode.verification.simulation.recording import Recorder
 
 SEED: Final = 5
 TIMEOUT_S: Final = 60
+PATIENCE_TICKS: Final = 100
+"""How long a leader keeps its log for a silent node. It is short, so that a lesson on snapshots is quick to record."""
 
 
 class Stage:
@@ -76,7 +78,14 @@ def played(play: Play) -> Callable[[], str]:
 
     async def run(recorder: Recorder) -> None:
         async with trio.open_nursery() as nursery:
-            cluster = InProcessCluster(5, seed=SEED, nursery=nursery, checkpoint_entries=20, segment_bytes=4_096)
+            cluster = InProcessCluster(
+                5,
+                seed=SEED,
+                nursery=nursery,
+                checkpoint_entries=20,
+                segment_bytes=4_096,
+                follower_patience_ticks=PATIENCE_TICKS,
+            )
             cluster.network.recorder = recorder
             options = ClientOptions(timeout=5)
             async with open_client(cluster.transports(), options, random=Random(SEED)) as client:
