@@ -21,4 +21,4 @@ async def test_a_visitor_runs_a_statement_kills_the_leader_and_takes_a_lesson(tm
     async with launched(tmp_path / "data") as cluster:
         await cluster.hear("MyNode is ready")
         url = f"http://127.0.0.1:{cluster.base_port - 1}"
-        await trio.run_process([sys.executable, "-m", "tests.support.page_visit", url, str(tmp_path)])
+        await trio.run_process([sys.executable, "-m", "tests.support.page_visit", url])

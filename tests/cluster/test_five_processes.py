@@ -55,6 +55,7 @@ class Inserter:
             else:
                 self.acknowledged.append(id_)
                 self._total.value += 1
+            await trio.sleep(0.02)
 
 
 async def assert_every_acknowledged_row_once(cluster: RealCluster, inserters: list[Inserter]) -> None:

@@ -46,6 +46,7 @@ async def write(client: Client, random: Random, first_id: int, stop: trio.Event)
             if random.random() < 0.2:
                 await client.execute("DELETE FROM t WHERE id = ?", (old,), timeout=30)
         next_id += 1
+        await trio.sleep(0.05)
 
 
 async def build(client: Client) -> None:

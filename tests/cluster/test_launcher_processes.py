@@ -46,8 +46,8 @@ async def test_a_killed_node_comes_back(tmp_path: Path) -> None:
         with trio.fail_after(TIMEOUT_S):
             os.kill(node_process_ids(cluster.process.pid)[0], signal.SIGKILL)
             await cluster.hear("was killed by SIGKILL; it restarts in 0.5 s")
-            while any(report.status is None for report in await survey(cluster.addresses)):
-                await trio.lowlevel.checkpoint()
+            while any(report.status is None for report in await survey(cluster.addresses)):  # noqa: ASYNC110
+                await trio.sleep(0.1)
         cluster.process.terminate()
         assert await cluster.end() == 0
 

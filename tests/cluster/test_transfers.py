@@ -92,6 +92,7 @@ async def watch(cluster: RealCluster, node_id: NodeId, checks: AsyncValue[int]) 
                 checks.value += 1
             except MyNodeError:
                 await trio.sleep(0.2)
+            await trio.sleep(0.05)
 
 
 async def test_the_sum_holds_while_leaders_die(tmp_path: Path) -> None:

@@ -82,7 +82,7 @@ async def test_a_rolling_restart_fails_no_request(autojump_clock: MockClock) -> 
     """Every node is stopped as by SIGTERM and started again, while clients write and read: none sees an error."""
     async with cluster_of(5) as cluster:
         options = ClientOptions(spread="round_robin")
-        async with open_client(cluster.transports(), options) as client, load(client) as work:
+        async with open_client(cluster.transports(), options) as client, load(client, pause_s=0.1) as work:
             for node_id in list(cluster.nodes):
                 await cluster.stop(node_id)
                 before = trio.current_time()

@@ -1,4 +1,4 @@
-"""A visit to the console's page: `python -m tests.support.page_visit URL DIRECTORY`. Screenshots go there.
+"""A visit to the console's page: `python -m tests.support.page_visit URL [DIRECTORY]`. Screenshots go there.
 
 It is a process of its own, because Playwright's blocking API runs an event loop of its own.
 """
@@ -12,14 +12,16 @@ from pathlib import Path
 from playwright.sync_api import Page, expect, sync_playwright
 
 CHROMIUM = shutil.which("chromium")
+WITHOUT_GPU = ("--disable-gpu", "--disable-software-rasterizer")
+"""On a machine without one, Chromium would emulate it."""
 TIMEOUT_MS = 60_000
 SIZES = ((360, 740), (820, 1100), (1280, 800))
 
 
-def visit(url: str, pictures: Path) -> None:
+def visit(url: str, pictures: Path | None) -> None:
     expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=CHROMIUM)
+        browser = playwright.chromium.launch(executable_path=CHROMIUM, args=WITHOUT_GPU)
         page = browser.new_page(reduced_motion="reduce")
         page.set_default_timeout(TIMEOUT_MS)
         problems: list[object] = []
@@ -28,22 +30,23 @@ def visit(url: str, pictures: Path) -> None:
         page.goto(url)
         run_statements(page)
         kill_the_leader(page)
-        look(page, pictures / "cluster")
+        look(page, "cluster", pictures)
         see_the_overview(page)
-        look(page, pictures / "overview")
+        look(page, "overview", pictures)
         take_a_lesson(page)
-        look(page, pictures / "lesson")
+        look(page, "lesson", pictures)
         browser.close()
         assert problems == []
 
 
-def look(page: Page, name: Path) -> None:
-    """Take screenshots at three sizes. Nothing may stick out, and the middle one must be dark."""
+def look(page: Page, name: str, pictures: Path | None) -> None:
+    """Show the page at three sizes. Nothing may stick out, and the middle one must be dark."""
     for place, (width, height) in enumerate(SIZES):
         page.emulate_media(color_scheme="dark" if place == 1 else "light")
         page.set_viewport_size({"width": width, "height": height})
-        png = page.screenshot(path=f"{name}-{width}.png", full_page=True)
-        assert int.from_bytes(png[16:20]) == width, f"{name}-{width}.png is wider than the window"
+        assert page.evaluate("document.documentElement.scrollWidth") <= width, f"{name} is wider than {width} pixels"
+        if pictures is not None:
+            page.screenshot(path=pictures / f"{name}-{width}.png", full_page=True)
         ground = "rgb(19, 21, 27)" if place == 1 else "rgb(247, 247, 244)"
         expect(page.locator("body")).to_have_css("background-color", ground)
 
@@ -97,4 +100,4 @@ def take_a_lesson(page: Page) -> None:
 
 
 if __name__ == "__main__":
-    visit(sys.argv[1], Path(sys.argv[2]))
+    visit(sys.argv[1], Path(sys.argv[2]) if sys.argv[2:] else None)

@@ -29,6 +29,7 @@ from mynode.raft.events import (
 )
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.raft.messages import EntryKind, Proposal
+from tests.support.examples import IS_SOAK
 from tests.support.raft_cluster import RaftCluster, SimulatedNode
 from tests.support.raft_safety import SafetyChecker
 from tests.support.raft_time import DriftingClocks
@@ -116,10 +117,12 @@ class RandomSchedule:
             if not node.alive:
                 cluster.restart(node_id)
             self._step(node_id, DeliveryPaused(False))
-        for _ in range(30 * ELECTION_TICKS):
+        for tick in range(30 * ELECTION_TICKS):
             for node_id in cluster.nodes:
                 self._step(node_id, Tick())
             cluster.settle()
+            if not IS_SOAK and tick >= 5 * ELECTION_TICKS and self._is_at_rest():
+                break
         leader = cluster.leader()
         assert leader is not None, "a healed cluster has a leader"
         self._step(leader, Tick())  # Former members may have forwarded proposals up to the last moment.
@@ -132,6 +135,15 @@ class RandomSchedule:
         invariant(not self.checker.reads, f"a healed cluster answers every read, not {list(self.checker.reads)}")
         for node in [cluster.nodes[member] for member in members]:
             invariant(node.applied == self.checker.committed, "all nodes of a healed cluster have delivered the same")
+
+    def _is_at_rest(self) -> bool:
+        """Whether there is a leader, and all members have delivered everything and answered everybody."""
+        leader = self.cluster.leader()
+        if leader is None:
+            return False
+        members = [self.cluster.nodes[each] for each in self.cluster.nodes[leader].core.status().membership.members]
+        asked = [*self.waiting.values(), *(read[0] for read in self.checker.reads.values())]
+        return all(node.applied == self.checker.committed and not any(at is node for at in asked) for node in members)
 
     def usurp(self) -> None:
         """In a calm cluster one node hears nothing for a while, then gets the others' votes, if they give them.

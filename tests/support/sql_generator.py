@@ -6,6 +6,7 @@ bits; text is ASCII; places of NULLs are written out; a column of BOOLEAN is an 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 from typing import Final
 
@@ -44,6 +45,10 @@ class SqlGenerator:
             for number, text in keys[: self._random.randint(0, most)]
         ]
 
+    def _one_of(self, *forms: Callable[[], str]) -> str:
+        """Only the chosen form is made: each of the others could be a whole tree of expressions."""
+        return self._random.choice(forms)()
+
     def _or_null(self, value: float | str) -> float | str | None:
         return None if self._random.random() < 0.2 else value
 
@@ -53,22 +58,20 @@ class SqlGenerator:
         if depth <= 0:
             return self._random.choice(("a", "b", "id", "t.a", "0", "1", "2", "-3", "nullif(0, 0)", "a"))
         below, other = self.integer(depth - 1), self.integer(depth - 2)
-        return self._random.choice(
-            (
-                f"({below} + {other})",
-                f"({below} - {other})",
-                f"({other} * {self._random.randint(-3, 3)})",
-                f"({below} / {self._random.choice((-3, -1, 2, 7))})",
-                f"({below} % {self._random.choice((-3, 2, 7))})",
-                f"(- {below})",
-                f"abs({below})",
-                f"length({self.text(depth - 1)})",
-                f"coalesce({below}, {other})",
-                f"nullif({below}, {other})",
-                f"CASE WHEN {self.boolean(depth - 1)} THEN {below} ELSE {other} END",
-                f"CASE {below} WHEN {other} THEN 1 WHEN 2 THEN {other} END",
-                self._scalar_subquery() or below,
-            )
+        return self._one_of(
+            lambda: f"({below} + {other})",
+            lambda: f"({below} - {other})",
+            lambda: f"({other} * {self._random.randint(-3, 3)})",
+            lambda: f"({below} / {self._random.choice((-3, -1, 2, 7))})",
+            lambda: f"({below} % {self._random.choice((-3, 2, 7))})",
+            lambda: f"(- {below})",
+            lambda: f"abs({below})",
+            lambda: f"length({self.text(depth - 1)})",
+            lambda: f"coalesce({below}, {other})",
+            lambda: f"nullif({below}, {other})",
+            lambda: f"CASE WHEN {self.boolean(depth - 1)} THEN {below} ELSE {other} END",
+            lambda: f"CASE {below} WHEN {other} THEN 1 WHEN 2 THEN {other} END",
+            lambda: self._scalar_subquery() or below,
         )
 
     def number(self, depth: int) -> str:
@@ -76,53 +79,47 @@ class SqlGenerator:
         if depth <= 0:
             return self._random.choice(("f", "f", "0.5", "-1.25", "nullif(0.5, 0.5)"))
         below, other = self.number(depth - 1), self.number(depth - 2)
-        return self._random.choice(
-            (
-                f"({below} + {other})",
-                f"({other} - {self.integer(depth - 1)})",
-                f"({below} * 0.5)",
-                f"({below} / 4.0)",
-                f"abs({below})",
-                f"coalesce({below}, {other}, 1.5)",
-                f"CASE WHEN {self.boolean(depth - 1)} THEN {below} ELSE {other} END",
-            )
+        return self._one_of(
+            lambda: f"({below} + {other})",
+            lambda: f"({other} - {self.integer(depth - 1)})",
+            lambda: f"({below} * 0.5)",
+            lambda: f"({below} / 4.0)",
+            lambda: f"abs({below})",
+            lambda: f"coalesce({below}, {other}, 1.5)",
+            lambda: f"CASE WHEN {self.boolean(depth - 1)} THEN {below} ELSE {other} END",
         )
 
     def text(self, depth: int) -> str:
         if depth <= 0:
             return self._random.choice(("s", "k", "t.s", *(f"'{text}'" for text in _TEXTS), "NULL"))
         below, other = self.text(depth - 1), self.text(depth - 2)
-        return self._random.choice(
-            (
-                f"({below} || {other})",
-                f"upper({below})",
-                f"lower({below})",
-                f"substr({below}, {self._random.randint(1, 3)})",
-                f"substr({below}, {self._random.randint(1, 3)}, {self._random.randint(0, 3)})",
-                f"replace({below}, 'a', 'xy')",
-                f"coalesce({below}, {other})",
-                f"CASE WHEN {self.boolean(depth - 1)} THEN {below} ELSE {other} END",
-            )
+        return self._one_of(
+            lambda: f"({below} || {other})",
+            lambda: f"upper({below})",
+            lambda: f"lower({below})",
+            lambda: f"substr({below}, {self._random.randint(1, 3)})",
+            lambda: f"substr({below}, {self._random.randint(1, 3)}, {self._random.randint(0, 3)})",
+            lambda: f"replace({below}, 'a', 'xy')",
+            lambda: f"coalesce({below}, {other})",
+            lambda: f"CASE WHEN {self.boolean(depth - 1)} THEN {below} ELSE {other} END",
         )
 
     def boolean(self, depth: int) -> str:
         if depth <= 0:
             return self._random.choice(("p", "TRUE", "FALSE", "NULL", "a > 0", "s IS NULL", "id = 1"))
         below, other = self.boolean(depth - 1), self.boolean(depth - 2)
-        return self._random.choice(
-            (
-                f"({below} AND {other})",
-                f"({below} OR {other})",
-                f"(NOT {below})",
-                f"({below} IS NULL)",
-                f"({below} IS NOT TRUE)",
-                self._comparison(depth - 1),
-                self._comparison(depth - 1),
-                self._membership(depth - 1),
-                f"({self.text(depth - 1)} LIKE '{self._random.choice(('a%', '%b', '_', '%', 'a_c', ''))}')",
-                self._boolean_subquery() or below,
-                self._boolean_subquery() or other,
-            )
+        return self._one_of(
+            lambda: f"({below} AND {other})",
+            lambda: f"({below} OR {other})",
+            lambda: f"(NOT {below})",
+            lambda: f"({below} IS NULL)",
+            lambda: f"({below} IS NOT TRUE)",
+            lambda: self._comparison(depth - 1),
+            lambda: self._comparison(depth - 1),
+            lambda: self._membership(depth - 1),
+            lambda: f"({self.text(depth - 1)} LIKE '{self._random.choice(('a%', '%b', '_', '%', 'a_c', ''))}')",
+            lambda: self._boolean_subquery() or below,
+            lambda: self._boolean_subquery() or other,
         )
 
     def _comparison(self, depth: int) -> str:
@@ -143,18 +140,16 @@ class SqlGenerator:
     # --- sub-queries: in them a name alone means the inner table, `t.` the outer --------------------------------------
 
     def _subquery_tail(self) -> str:
-        condition = self._random.choice(
-            (
-                "q.id = t.id",
-                "q.a = t.a",
-                "q.s = t.s AND q.id <> t.id",
-                "q.id < t.id",
-                "q.a = t.b % 4 OR q.s = t.s",
-                "q.b > 0",
-                "q.a IS NULL",
-                f"q.a = t.a AND {self.boolean(1)}",
-                self.boolean(1),
-            )
+        condition = self._one_of(
+            lambda: "q.id = t.id",
+            lambda: "q.a = t.a",
+            lambda: "q.s = t.s AND q.id <> t.id",
+            lambda: "q.id < t.id",
+            lambda: "q.a = t.b % 4 OR q.s = t.s",
+            lambda: "q.b > 0",
+            lambda: "q.a IS NULL",
+            lambda: f"q.a = t.a AND {self.boolean(1)}",
+            lambda: self.boolean(1),
         )
         return f"FROM t AS q WHERE {condition}"
 
@@ -188,13 +183,11 @@ class SqlGenerator:
         self._deepest_subquery -= 1
         make, column = self._random.choice(((self.integer, "a"), (self.integer, "b"), (self.text, "s")))
         word = self._random.choice(("", "NOT "))
-        text = self._random.choice(
-            (
-                f"({word}EXISTS (SELECT 1 {self._subquery_tail()}))",
-                f"({make(1)} {word}IN (SELECT q.{column} {self._subquery_tail()}))",
-                f"({make(0)} {word}IN (SELECT max(q.{column}) {self._subquery_tail()} GROUP BY q.id))",
-                f"(a {self._random.choice(_COMPARISONS)} {self._scalar_subquery() or '1'})",
-            )
+        text = self._one_of(
+            lambda: f"({word}EXISTS (SELECT 1 {self._subquery_tail()}))",
+            lambda: f"({make(1)} {word}IN (SELECT q.{column} {self._subquery_tail()}))",
+            lambda: f"({make(0)} {word}IN (SELECT max(q.{column}) {self._subquery_tail()} GROUP BY q.id))",
+            lambda: f"(a {self._random.choice(_COMPARISONS)} {self._scalar_subquery() or '1'})",
         )
         self._deepest_subquery += 1
         return text

@@ -7,6 +7,8 @@ needed. A million of them take about a tenth of a second.
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from types import FrameType
 
 import pytest
@@ -91,21 +93,28 @@ def database() -> SessionDatabase:
     return database
 
 
-class Calls:
-    """The most calls between two of `pause_if_due`, apart from those of the read set, which is coarsened in one go."""
+@contextmanager
+def calls_between_pauses() -> Iterator[list[int]]:
+    """The calls between each two of `pause_if_due`, apart from those of the read set, which is coarsened in one go."""
+    counts, count = [], 0
+    pause, exempt = pause_if_due.__code__, readset.__file__
 
-    def __init__(self) -> None:
-        self.most = 0
-        self.chances = 0
-        self._count = 0
+    def profile(frame: FrameType, event: str, argument: object) -> None:
+        nonlocal count
+        if event == "call" or event == "c_call":
+            code = frame.f_code
+            if code is pause and event == "call":
+                counts.append(count)
+                count = 0
+            elif code.co_filename != exempt:
+                count += 1
 
-    def __call__(self, frame: FrameType, event: str, argument: object) -> None:
-        if event == "call" and frame.f_code is pause_if_due.__code__:
-            self.chances += 1
-            self._count = 0
-        elif event in ("call", "c_call") and frame.f_code.co_filename != readset.__file__:
-            self._count += 1
-            self.most = max(self.most, self._count)
+    sys.setprofile(profile)
+    try:
+        yield counts
+    finally:
+        sys.setprofile(None)
+        counts.append(count)
 
 
 def prepare(database: SessionDatabase, sql: str) -> None:
@@ -130,16 +139,12 @@ def test_little_is_done_between_two_chances_to_pause(
     begin(session, name)
     prepare(database, STATEMENTS[name])
     monkeypatch.setattr("mynode.relation.sorted_run.INDEX_CHUNK_ROWS", 250)  # Here, entries are applied without pauses.
-    calls = Calls()
-    sys.setprofile(calls)
-    try:
+    with calls_between_pauses() as counts:
         answer = session.answer(STATEMENTS[name])
-    finally:
-        sys.setprofile(None)
     undo(session, name)
     assert answer.error is None
-    assert calls.chances >= 20
-    assert calls.most <= MOST_CALLS
+    assert len(counts) > 20
+    assert max(counts) <= MOST_CALLS
 
 
 @pytest.mark.parametrize("name", STATEMENTS)

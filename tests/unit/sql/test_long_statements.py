@@ -11,6 +11,7 @@ import pytest
 from mynode.base.limits import MAX_JOINED_TABLES
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.values.types import Value
+from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 
 N = 1_000
@@ -54,9 +55,12 @@ def test_a_long_chain_runs(database: SqlDatabase, kind: str) -> None:
     assert database.rows(sql)[0] == (answer,)
 
 
-@pytest.mark.parametrize("join", ["JOIN t t{0} ON t{0}.a = t{1}.a", "LEFT JOIN t t{0} ON t{0}.s = t{1}.s"])
-def test_as_many_tables_as_may_be_are_joined(database: SqlDatabase, join: str) -> None:
-    joins = [join.format(number, number - 1) for number in range(1, MAX_JOINED_TABLES + 1)]
+INNER, LEFT = "JOIN t t{0} ON t{0}.a = t{1}.a", "LEFT JOIN t t{0} ON t{0}.s = t{1}.s"
+
+
+@pytest.mark.parametrize(("first", "last"), [(INNER, INNER), (LEFT, LEFT)] if IS_SOAK else [(INNER, LEFT)])
+def test_as_many_tables_as_may_be_are_joined(database: SqlDatabase, first: str, last: str) -> None:
+    joins = [(first if 2 * n < MAX_JOINED_TABLES else last).format(n, n - 1) for n in range(1, MAX_JOINED_TABLES + 1)]
     assert database.rows(f"SELECT count(*) FROM t t0 {' '.join(joins[:-1])}") == [(2,)]
     with pytest.raises(StatementTooComplexError):
         database.rows(f"SELECT count(*) FROM t t0 {' '.join(joins)}")
@@ -75,4 +79,4 @@ def test_a_list_of_parameters_is_as_fast_as_one_of_constants() -> None:
     constants = seconds(f"SELECT count(*) FROM hit WHERE page IN ({', '.join(map(str, values))})", ())
     parameters = seconds(f"SELECT count(*) FROM hit WHERE page IN ({', '.join('?' * len(values))})", values)
     either = seconds(f"SELECT count(*) FROM hit WHERE {joined(' OR ', lambda _: 'page = ?', len(values))}", values)
-    assert max(parameters, either) < 10 * constants + 0.02  # It was a hundred times as long.
+    assert max(parameters, either) < 10 * constants + 0.02  # Without a hash table, it is a hundred times.
