@@ -20,8 +20,7 @@ from mynode.verification.checkers.linearizable import Kind, Operation, is_linear
 from mynode.verification.simulation.main import Focus, run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
-SHARES_A_RUN = pytest.mark.xdist_group("simulation")
-RUNS = [*product(range(200), (False, True))] if IS_SOAK else [pytest.param(1, True, marks=SHARES_A_RUN)]
+RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(1, True)]
 STEPS = 6 if IS_SOAK else 3
 
 
@@ -41,6 +40,13 @@ def test_histories_are_linearizable_and_nodes_equal(seed: int, lease_reads: bool
     assert output_of(seed, lease_reads).endswith("all histories are linearizable, and all nodes hold the same data\n")
 
 
+def test_a_seed_is_one_run_to_the_byte() -> None:
+    """Also in another process, whose hashes of bytes and texts differ."""
+    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "1", "--steps", str(STEPS), "--lease-reads"]
+    done = subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": "random"}, capture_output=True, check=True)
+    assert done.stdout.decode() == output_of(1, True)
+
+
 @pytest.mark.parametrize("seed", range(100 if IS_SOAK else 1))
 def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
     sizes, command = set(), Batch.command
@@ -58,14 +64,6 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
 @pytest.mark.parametrize("seed", range(100) if IS_SOAK else [1])
 def test_large_transactions_are_whole_under_faults(seed):
     simulate(seed, 6 if IS_SOAK else 1, lambda _: None, focus=Focus(("large transactions",)))
-
-
-@SHARES_A_RUN
-def test_a_seed_is_one_run_to_the_byte() -> None:
-    """Also in another process, whose hashes of bytes and texts differ."""
-    command = [sys.executable, "-m", "mynode", "simulate", "--seed", "1", "--steps", str(STEPS), "--lease-reads"]
-    done = subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": "random"}, capture_output=True, check=True)
-    assert done.stdout.decode() == output_of(1, True)
 
 
 def test_the_command_fails_with_the_verdict(
