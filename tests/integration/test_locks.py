@@ -186,6 +186,15 @@ async def test_a_statement_that_has_waited_rechecks_only_its_rows(nursery, autoj
             await b("ROLLBACK")
 
 
+async def test_a_function_catches_a_busy_lock_and_runs_once_if_no_row_has_changed(nursery, autojump_clock):
+    function = """CREATE FUNCTION take(k INTEGER) RETURNS BIGINT LANGUAGE plpgsql AS $$ BEGIN
+        PERFORM FROM t WHERE id = k FOR UPDATE NOWAIT; RETURN nextval('s');
+        EXCEPTION WHEN lock_not_available THEN RETURN 0; END $$"""
+    async with users(nursery, *TABLE, "CREATE SEQUENCE s", function) as (_, (a, b, _)):
+        assert await a("BEGIN", "SELECT take(1)") == [1]
+        assert await b("BEGIN", "SELECT take(1), take(2) > 1") == [(0, True)]
+
+
 async def test_repeatable_read_finds_a_newer_parent_only_in_a_partitioned_table(nursery, autojump_clock):
     parts = "CREATE TABLE p (id INTEGER PRIMARY KEY) PARTITION BY LIST (id)", "CREATE TABLE q PARTITION OF p DEFAULT"
     child = "CREATE TABLE c (t INTEGER REFERENCES t, p INTEGER REFERENCES p)"

@@ -49,7 +49,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import Staged, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome
-from mynode.mvcc.keyspace import CATALOG, ROWS, TABLE_BYTES
+from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.recheck import Recheck
@@ -290,12 +290,11 @@ class Coordinator:
             transaction.writes.rollback_to(savepoint)
             if not self._may_restart(needs, granted):
                 raise self._why_not(work, needs, granted)
-            if self.level is Level.READ_COMMITTED and restarts + 1 < _RUNS_WITH_ROW_LOCKS:
-                recheck = _recheck(statement, needs, granted, has_failed=isinstance(answer, SqlError))
-            else:
-                recheck = None
-            if (restarts := restarts + 1) == _RUNS_WITH_ROW_LOCKS:
+            restarts, recheck = restarts + 1, None
+            if restarts == _RUNS_WITH_ROW_LOCKS:
                 locks.release_to(mark)  # Those who wait for these rows hold locks on the table.
+            elif self.level is Level.READ_COMMITTED:
+                recheck = _recheck(statement, needs, granted, has_failed=isinstance(answer, SqlError))
         self._keep(statement, needs, granted, has_failed=isinstance(answer, SqlError))
         if isinstance(answer, SqlError):
             raise answer
@@ -369,7 +368,7 @@ class Coordinator:
         if restarts >= _THOROUGH_RUNS or self.keeps_view:
             return True
         if self.level is Level.READ_COMMITTED:  # A function may have searched for something after it locked a row.
-            return statement.notes.statements <= 1
+            return statement.notes.statements <= 1 or not newest.newest_exceeds(CATALOG, COUNTERS, statement.version)
         return self._all_reads(statement).holds(newest) or not self._may_restart(needs, newest)
 
     def _schema_at(self, schema: SchemaGuard, view: ReadView) -> SchemaGuard:

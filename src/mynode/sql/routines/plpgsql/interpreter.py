@@ -21,6 +21,7 @@ from mynode.base.sql_errors import (
     DuplicateCursorError,
     InvalidCursorNameError,
     InvalidParameterValueError,
+    LockNotAvailableError,
     NullValueNotAllowedError,
     SerializationFailureError,
     SqlError,
@@ -556,8 +557,9 @@ class Interpreter:
 
 
 def _handler_for(error: MyNodeError, handlers: Sequence[nodes.Handler]) -> nodes.Handler | None:
-    """The handler that takes an error. Errors that come from other transactions are for the session to handle."""
-    if isinstance(error, SerializationFailureError) or (isinstance(error, SqlError) and not error.deterministic):
+    """The handler that takes an error. Errors from other transactions are for the session, except a busy lock."""
+    is_final = error.deterministic or isinstance(error, LockNotAvailableError)
+    if isinstance(error, SerializationFailureError) or not is_final:
         return None
     fitting = (each for each in handlers if any(matches(condition, error.sqlstate) for condition in each.conditions))
     return next(fitting, None)
