@@ -1,4 +1,4 @@
-"""The README's tour works as shown, and its table names every page."""
+"""The README and the pages on MyNode's own clients work as shown, and the README names every page."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 
 import pytest
+
+from mynode.shell.meta_commands import COMMANDS
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text("utf-8")
@@ -32,3 +34,16 @@ def test_the_tour(mynode_database: str, capsys: pytest.CaptureFixture[str]) -> N
         exec(re.sub(r"(localhost|127\.0\.0\.1):960\d", mynode_database, program), names)
         names["connection"].close()
         assert capsys.readouterr().out == program.rpartition("  # ")[2]
+
+
+@pytest.mark.cluster
+def test_the_programs_of_the_page_on_python(mynode_database: str, capsys: pytest.CaptureFixture[str]) -> None:
+    page = (ROOT / "docs" / "python.md").read_text("utf-8")
+    for program in re.findall(r"^```python\n(import .*?)^```", page, re.MULTILINE | re.DOTALL):
+        exec(re.sub(r"127\.0\.0\.1:960\d", mynode_database, program), {})
+    assert capsys.readouterr().out.splitlines() == ["['id', 'name'] [(1, 'Ada')] SELECT 1", "1", "('Ada',)"]
+
+
+def test_the_page_on_the_shell_has_its_commands() -> None:
+    page = (ROOT / "docs" / "shell.md").read_text("utf-8")
+    assert re.findall(r"^\| `\\([\w?]+)", page, re.MULTILINE) == [*COMMANDS]
