@@ -21,7 +21,7 @@ from tests.support.forked_nodes import NODES, real_cluster
 pytestmark = pytest.mark.cluster
 
 ROWS = 20_000 if IS_SOAK else 10_000
-CREATE_INDEX = "CREATE INDEX IF NOT EXISTS t_a ON t (a, id DESC)"
+CREATE_INDEX = "CREATE INDEX CONCURRENTLY IF NOT EXISTS t_a ON t (a, id DESC)"
 
 
 async def load(client: Client) -> None:

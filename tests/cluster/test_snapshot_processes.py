@@ -51,12 +51,18 @@ async def first_indexes(cluster: RealCluster) -> dict[NodeId, int]:
     return {status.node_id: status.first_log_index for status in await cluster.statuses()}
 
 
-async def wait_for_a_part(directory: Path) -> None:
-    """Wait until some of a snapshot has arrived there."""
-    disk = RealDisk(directory)
+async def wait_for_a_part(cluster: RealCluster, sender: NodeId, receiver: NodeId) -> None:
+    """Wait until some of a snapshot has arrived.
+
+    The two nodes run in turns, and each part needs both. So however slow this process is, they cannot send all of it.
+    """
+    disk = RealDisk(cluster.plan.node_directory(receiver))
     with trio.fail_after(60):
-        while not any(disk.open(name).size() for name in disk.list() if is_part(name)):  # noqa: ASYNC110
-            await trio.sleep(0.002)
+        while not any(disk.open(name).size() for name in disk.list() if is_part(name)):
+            for running, waiting in ((sender, receiver), (receiver, sender)):
+                cluster.pause(waiting)
+                cluster.resume(running)
+                await trio.sleep(0.05)
 
 
 async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_killed(tmp_path: Path) -> None:
@@ -76,7 +82,7 @@ async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_
                         await client.execute("UPDATE t SET value = value WHERE id = 0")
             leader = await cluster.wait_for_leader()
             await cluster.start(down)
-            await wait_for_a_part(cluster.plan.node_directory(down))
+            await wait_for_a_part(cluster, leader, down)
             await cluster.kill(down, leader)
             assert "snapshot installed" not in cluster.log(down), "the kill came in the middle"
             await cluster.start(down, leader)
