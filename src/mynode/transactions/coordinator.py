@@ -544,12 +544,13 @@ class _NewestView:
 def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_failed: bool) -> Recheck | None:
     """What the next run keeps of the statement's snapshot. With None it begins again, as if it had arrived later.
 
-    That is for functions, whose statements would each need a snapshot; for other definitions; for a row that is gone,
-    since it may have another key now; and for a changed row of a MERGE, since another clause may apply to it now.
+    That is for functions, whose statements would each need a snapshot; for locks on whole tables; for other
+    definitions; for a row that is gone, since it may have another key now; and for a changed row of a MERGE, since
+    another clause may apply to it now.
     """
     notes, reads = statement.notes, needs.guard.reads
     snapshot = statement.view if notes.recheck is None else notes.recheck.snapshot
-    if notes.statements > 1 or needs.changes_schema or needs.large:
+    if notes.statements > 1 or needs.changes_schema or needs.has_whole_tables():
         return None
     if newest.newest_exceeds(CATALOG, CATALOG_END, snapshot.version):
         return None

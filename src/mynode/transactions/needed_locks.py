@@ -39,6 +39,7 @@ from mynode.mvcc.keyspace import CATALOG, ROWS, TABLE_BYTES, crowded, is_of_tabl
 from mynode.mvcc.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
+    CONFLICTS,
     EXCLUSIVE,
     FOR_KEY_SHARE,
     FOR_NO_KEY_UPDATE,
@@ -58,7 +59,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation
 from mynode.relation.keys import RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
-from mynode.relation.names import is_temporary
+from mynode.relation.names import INTERNAL, is_temporary
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table, View
 from mynode.transactions.guards import Guard
@@ -87,6 +88,10 @@ class Needs(Frozen):
     large: Set[bytes]
     loaded: Set[bytes]
     rows: int
+
+    def has_whole_tables(self) -> bool:
+        """Whether a lock keeps all other writers out of a table."""
+        return any(CONFLICTS[modes] & ROW_EXCLUSIVE for modes in self.locks.values())
 
     def with_tables_at_once(self) -> Locks:
         """The locks, with NOWAIT for those on tables that go with locks on rows."""
@@ -213,8 +218,13 @@ def _only_inserted(
         table
         for table, modes in tables.items()
         if modes & ROW_EXCLUSIVE and table in known and staying[table] <= room
-        if not notes.whole.get(table, 0) & _SHARED and not any(index.operators for index in known[table][0].indexes)
+        if not notes.whole.get(table, 0) & _SHARED and _can_be_loaded(known[table][0])
     }
+
+
+def _can_be_loaded(table: Table) -> bool:
+    """An exclusion constraint concerns other keys too, and functions change internal tables without any intent."""
+    return table.schema != INTERNAL and not any(index.operators for index in table.indexes)
 
 
 def _add_rows(guarded: ReadSet, reads: ReadSet, known: Container[bytes], large: Container[bytes]) -> None:
