@@ -202,7 +202,7 @@ async def test_a_dump_names_each_missing_feature_once(tmp_path: Path) -> None:
     script.write_text(
         """\\restrict key
 -- a comment
-CREATE TYPE public.f AS RANGE (SUBTYPE = float8, COLLATION = $$1; $$);
+CREATE TYPE public.f (INPUT = f_in, DEFAULT = $$1; $$);
 ALTER TYPE public.f OWNER TO postgres;
 CREATE VIEW public."V" AS SELECT NULL::public.f;
 ALTER TABLE public."V" OWNER TO postgres;
@@ -216,7 +216,7 @@ TABLE other;
     assert re.findall(r"SQLSTATE (\w+)", said) == ["0A000", "42P01", "F0000"]
     assert said.splitlines()[-3:] == [
         "4 statements failed because of missing features:",
-        "      4  types other than enumerated types, composite types and domains are not supported yet",
+        "      4  types with functions for input and output are not supported yet",
         "         not created: f, V",
     ]
 

@@ -542,6 +542,19 @@ async def test_another_database_is_named_in_the_error(url: str) -> None:
     assert 'database "other" does not exist' in await in_thread(work)
 
 
+async def test_crypt_checks_a_hash_that_postgresql_has_made(url: str) -> None:
+    known = "$2a$04$91L4paSlkpm9aejVujzYiOJi1KoOCowdQY4z1x/xJ0kAHMGz8JOOq"
+    query = "SELECT crypt('tea', %(hash)s) = %(hash)s, crypt('t', %(hash)s) = %(hash)s, crypt('', gen_salt('bf', 4))"
+
+    def work() -> object:
+        with psycopg.connect(url) as connection:
+            connection.execute("CREATE EXTENSION pgcrypto")
+            right, wrong, new = connection.execute(query, {"hash": known}).fetchone()
+            return right, wrong, new[:7]
+
+    assert await in_thread(work) == (True, False, "$2a$04$")
+
+
 async def test_settings_come_with_the_connection(url: str) -> None:
     def work() -> object:
         options = "-c statement_timeout=5s -c application_name=report"

@@ -38,7 +38,7 @@ def described(url, *queries):
 @pytest.mark.skipif(shutil.which("pg_dump") is None, reason="needs pg_dump: apt install postgresql-client")
 async def test_a_dump_and_an_export_have_everything(tmp_path):
     def dump(url):
-        run("psql", url, "-Xq", text=f"CREATE ROLE clerk; CREATE DATABASE one; CREATE DATABASE two; {FEATURES}")
+        run("psql", url, "-Xq", text=f"CREATE ROLE clerk; CREATE DATABASE one; {FEATURES}")
         copy = url.replace("/mynode", "/one")
         run("psql", copy, "-Xq", text=run("pg_dump", url))
         original = described(url, OBJECTS, PRIVILEGES)
@@ -46,11 +46,10 @@ async def test_a_dump_and_an_export_have_everything(tmp_path):
         return original[0]
 
     def load_export(url):
-        copy = url.replace("/mynode", "/two")
-        run("psql", copy, "-Xq", "-f", str(tmp_path / "export.sql"))
-        found = described(copy, OBJECTS)[0]
-        run("psql", copy, "-Xq", text="SET client_min_messages = error; DROP SCHEMA library, app CASCADE")
-        assert described(copy, "SELECT * FROM pg_trigger", "SELECT * FROM pg_policy") == [[], []]
+        run("psql", url, "-Xq", "-c", "CREATE ROLE clerk", "-f", str(tmp_path / "export.sql"))
+        found = described(url, OBJECTS)[0]
+        run("psql", url, "-Xq", text="SET client_min_messages = error; DROP SCHEMA library, app CASCADE")
+        assert described(url, "SELECT * FROM pg_trigger", "SELECT * FROM pg_policy") == [[], []]
         return found
 
     async with postgres_node(tmp_path / "data") as url:
@@ -58,5 +57,5 @@ async def test_a_dump_and_an_export_have_everything(tmp_path):
     assert (await run_mynode("export", "--embedded", str(tmp_path / "data"), "-o", str(tmp_path / "export.sql")))[
         0
     ] == 0
-    async with postgres_node(tmp_path / "data") as url:
+    async with postgres_node(tmp_path / "other") as url:
         assert await trio.to_thread.run_sync(load_export, url) == original

@@ -141,6 +141,13 @@ class Catalog:
             self.derived["triggers"] = any(table.triggers for table in self.tables.values())
         return bool(self.routines or self.derived["triggers"])
 
+    def of_kind(self, kind: str) -> list[Routine]:
+        """The routines of this kind."""
+        if (Routine, kind) not in self.derived:
+            self.derived[Routine, kind] = [each for each in self.routines.values() if each.kind == kind]
+        found: list[Routine] = self.derived[Routine, kind]
+        return found
+
     @property
     def database_name(self) -> str:
         """The name of the database to which this catalog belongs."""

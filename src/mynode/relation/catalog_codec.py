@@ -101,7 +101,11 @@ from mynode.values.types import (
     composite_type,
     enum_type,
     is_composite,
+    multirange_of,
+    range_type,
+    range_within,
     type_from_text,
+    type_of_oid,
     uncollated,
 )
 
@@ -311,6 +315,7 @@ def _encode_user_type(type_: UserType) -> _Fields:
         for check in type_.checks
     ]
     more = {"id": type_.id, "base": type_.base and _encode_user_type(type_.base), "comment": type_.comment}
+    fields["is_array"] = type_.is_array
     return _without_defaults({**fields, "default": type_.default, "checks": checks, **more}, required=("name",))
 
 
@@ -468,6 +473,9 @@ def _encode_type(type_: SqlType) -> str | _Fields:
     if is_composite(single):
         entries = [(name, _encode_type(entry)) for name, entry in single.fields]
         return {"composite": (single.name, single.oid, single.array_oid, entries), "array": type_.element is not None}
+    if (own := range_within(type_)) is not None and own.subtype is not None and type_of_oid(own.oid) is None:
+        parts = own.name, own.oid, own.array_oid, _encode_type(own.subtype), own.multirange
+        return {"range": parts, "multirange": own is not single, "array": type_.element is not None}
     if type_.element is not None:
         return f"{_encode_type(type_.element)}[]"
     if type_.base is INTERVAL:
@@ -486,6 +494,10 @@ def _decode_type(text: str | _Fields) -> SqlType:
         if "composite" in text:
             name, oid, array_oid, entries = text["composite"]
             own = composite_type(name, oid, array_oid, tuple((field, _decode_type(each)) for field, each in entries))
+        elif "range" in text:
+            name, oid, array_oid, subtype, multirange = text["range"]
+            own = range_type(name, oid, array_oid, _decode_type(subtype), multirange)
+            own = multirange_of(own) if text["multirange"] else own
         else:
             own = enum_type(**text["enum"])
         return (array_of(own) or own) if text["array"] else own

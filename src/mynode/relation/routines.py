@@ -18,8 +18,16 @@ from mynode.relation.roles import EVERYBODY, EXECUTE, SUPERUSER_ID, Grant
 TypeReference: TypeAlias = int | tuple[str, bool]
 """The oid of a type. For the rows of a table or view: its key, and whether an array of rows is meant."""
 
-BUILT_IN_TRIGGERS: Final = {3_752 - 16_384: "tsvector_update_trigger", 3_753 - 16_384: "tsvector_update_trigger_column"}
+SUPPRESS_REDUNDANT: Final = 1_291 - 16_384
+BUILT_IN_TRIGGERS: Final = {
+    SUPPRESS_REDUNDANT: "suppress_redundant_updates_trigger",
+    3_752 - 16_384: "tsvector_update_trigger",
+    3_753 - 16_384: "tsvector_update_trigger_column",
+}
 """The trigger functions without a record. As for any routine, the id is the oid minus `catalog.FIRST_OID`."""
+
+CONSTRUCTOR: Final = "range_constructor"
+"""The body of the routines that make the values of a user-defined range type."""
 
 USUAL_GRANTS: Final = (Grant(EVERYBODY, EXECUTE),)
 
@@ -66,12 +74,14 @@ class Aggregation(Frozen):
 
 
 class Routine(Frozen):
-    """A function, a procedure or an aggregate.
+    """A function, a procedure, an aggregate, an operator or a cast.
 
     Attributes:
         id: never used again after the routine is dropped.
-        kind: `function`, `procedure` or `aggregate`.
-        language: `sql` or `plpgsql`; `internal` for an aggregate.
+        kind: `function`, `procedure`, `aggregate`, `operator` or `cast`.
+        language: `sql` or `plpgsql`; `internal` if it has no code of its own.
+        body: for a cast, where it applies, as in `pg_cast`.
+        function: the id or the built-in name of what an operator or a cast calls; None for a cast through text.
         volatility: i for IMMUTABLE, s for STABLE, v for VOLATILE. Only a volatile routine can write.
         is_definer: it runs with the privileges of its owner (SECURITY DEFINER).
         settings: the names and values of the settings that hold while it runs.
@@ -99,6 +109,17 @@ class Routine(Frozen):
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = USUAL_GRANTS
     aggregation: Aggregation | None = None
+    function: int | str | None = None
+
+    @property
+    def is_called(self) -> bool:
+        """Whether statements call it by its name, which is not so for operators and casts."""
+        return self.kind not in ("operator", "cast")
+
+    @property
+    def is_constructor(self) -> bool:
+        """Whether it is a part of a range type."""
+        return self.language == "internal" and self.body == CONSTRUCTOR
 
     @property
     def inputs(self) -> list[Parameter]:
@@ -117,13 +138,13 @@ class Routine(Frozen):
 
     @property
     def parts(self) -> list[int]:
-        """The ids of the routines that make up an aggregate."""
-        functions = (self.aggregation.transition, self.aggregation.final) if self.aggregation else ()
+        """The ids of the routines that make up an aggregate, an operator or a cast."""
+        functions = (self.aggregation.transition, self.aggregation.final) if self.aggregation else (self.function,)
         return [each for each in functions if isinstance(each, int)]
 
     def is_a(self, kind: str) -> bool:
         """Whether a statement about a `routine`, `function`, `procedure` or `aggregate` can mean it."""
-        return kind in ("routine", self.kind) or (kind, self.kind) == ("function", "aggregate")
+        return self.is_called and (kind in ("routine", self.kind) or (kind, self.kind) == ("function", "aggregate"))
 
 
 class Trigger(Frozen):

@@ -520,6 +520,7 @@ class UserType(Frozen):
         id: the oid of a domain, which is 0 until it is stored; None for other types.
         base: a copy of the domain on which this one is based, if there is one.
         attributes: those of a composite type, with their modifiers.
+        is_array: in the copy of a domain: its rules apply to the elements of an array.
     """
 
     name: str
@@ -532,6 +533,7 @@ class UserType(Frozen):
     base: UserType | None = None
     comment: str | None = None
     attributes: tuple[ViewColumn, ...] = ()
+    is_array: bool = False
 
     @property
     def is_domain(self) -> bool:
@@ -542,6 +544,16 @@ class UserType(Frozen):
     def oid(self) -> int:
         """Its number in `pg_type`."""
         return self.type.oid if self.id is None else self.id
+
+    @property
+    def array_oid(self) -> int:
+        """The number of its array type. A domain stores none, so it is derived from its own."""
+        return self.type.array_oid if self.id is None else self.id ^ (3 << 30)
+
+    @property
+    def used_oid(self) -> int:
+        """The oid of the type of the column or parameter that has this copy."""
+        return self.array_oid if self.is_array else self.oid
 
     def lineage(self) -> tuple[UserType, ...]:
         """The domains on which this one is based, and then this one."""

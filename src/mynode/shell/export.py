@@ -106,6 +106,18 @@ _COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, LO
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
         (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'e' ORDER BY 1"""
+_RANGES: Final = """SELECT format('CREATE TYPE %s AS RANGE (SUBTYPE = %s, MULTIRANGE_TYPE_NAME = %s)',
+        rngtypid::regtype, rngsubtype::regtype, rngmultitypid::regtype)
+    FROM pg_range WHERE rngtypid >= 16384 ORDER BY rngtypid"""
+_OPERATORS: Final = """SELECT oid::text, concat(format('CREATE OPERATOR %s.%s (FUNCTION = %s, RIGHTARG = %s',
+        oprnamespace::regnamespace, oprname, oprcode, oprright::regtype),
+        ', LEFTARG = ' || nullif(oprleft, 0)::regtype, ')')
+    FROM pg_operator WHERE oid >= 16384 ORDER BY oid"""
+_CASTS: Final = """SELECT oid::text, concat(
+        format('CREATE CAST (%s AS %s) WITH ', castsource::regtype, casttarget::regtype),
+        CASE castmethod WHEN 'f' THEN 'FUNCTION ' || castfunc::regprocedure ELSE 'INOUT' END,
+        CASE castcontext WHEN 'i' THEN ' AS IMPLICIT' WHEN 'a' THEN ' AS ASSIGNMENT' END)
+    FROM pg_cast WHERE oid >= 16384 ORDER BY oid"""
 _DOMAINS: Final = f"""SELECT t.oid::text, concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
         format_type(typbasetype, typtypmod), {_COLLATE.format("t.typcollation", "t.typbasetype")},
         ' DEFAULT ' || typdefault, CASE WHEN typnotnull THEN ' NOT NULL' END,
@@ -121,7 +133,8 @@ _ROUTINES: Final = f"""SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(
         || CASE WHEN proacl IS NULL OR ',' || array_to_string(proacl, ',') LIKE '%,=X%' THEN '' ELSE
             format(';%sREVOKE ALL ON ROUTINE %s FROM PUBLIC', chr(10), p.oid::regprocedure) END
     FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
-    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND p.oid NOT IN {_IN_EXTENSION} ORDER BY p.oid"""
+    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND p.oid NOT IN {_IN_EXTENSION}
+        AND (prolang <> 12 OR prokind = 'a') ORDER BY p.oid"""
 _TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN tgenabled = 'O' THEN '' ELSE
         format(';%sALTER TABLE %s %s TRIGGER %I', chr(10), tgrelid::regclass,
             CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname) END
@@ -321,7 +334,9 @@ async def _read_schema(session: Session) -> _Schema:
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
         additions = _ADDITIONS if await texts(_SEARCH_OBJECTS) else _ADDITIONS[:1]
-        before = [row[0] for query in (_SCHEMAS, *additions, _COLLATIONS, _ENUMS) for row in await texts(query)]
+        before = [
+            row[0] for query in (_SCHEMAS, *additions, _COLLATIONS, _ENUMS, _RANGES) for row in await texts(query)
+        ]
         defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}
         materialized = {oid for oid, _, kind in relations if kind == "m"}
@@ -342,7 +357,8 @@ async def _read_schema(session: Session) -> _Schema:
                 after.append(f"ALTER SEQUENCE {name} OWNED BY {column}")
             ((last, is_called),) = await texts(f"SELECT last_value, is_called::text FROM {name}")
             after.append(f"SELECT setval({_literal(name)}, {last}, {is_called})")
-        creates = {oid: create for query in (_DOMAINS, _COMPOSITES) for oid, create in await texts(query)}
+        first = (_OPERATORS, _CASTS, _DOMAINS, _COMPOSITES)  # pg_depend does not tell what uses operators and casts.
+        creates = {oid: create for query in first for oid, create in await texts(query)}
         if routines := {row[0]: row[1] for row in await texts(_ROUTINES)}:
             before.append("SET check_function_bodies = off")  # A body can name tables that come later.
         triggers = [create for oid, create in await texts(_TRIGGERS) if oid in names]

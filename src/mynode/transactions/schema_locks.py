@@ -177,7 +177,7 @@ class _Reader:
         self.is_temporary = is_temporary(schema.name)
         self.access(schema)
         for each in schema.types:
-            numbers = (each.oid,) if each.is_domain else (each.oid, each.type.array_oid)
+            numbers = each.oid, each.array_oid
             for name in (self._named("name", schema.name, each.name), *(_object("type", oid) for oid in numbers)):
                 self.provides[name] = {each}
             self._role(each.owner)

@@ -97,6 +97,8 @@ from mynode.values.types import (
     RECORD,
     REGCLASS,
     REGISTERED,
+    REGPROC,
+    REGPROCEDURE,
     SEARCH_NAMES,
     SMALLINT,
     STORED_TYPES,
@@ -262,6 +264,7 @@ def _with_integers() -> Iterator[Cast]:
 
 def _of_object_ids() -> Iterator[Cast]:
     """The casts of OIDs. Casts between catalog names and oids are in `sql.functions.object_names`."""
+    yield Cast(REGPROC, REGPROCEDURE, CastLevel.IMPLICIT, _needs_catalog)
     for type_ in REGISTERED:
         yield Cast(type_, OID, CastLevel.IMPLICIT, int)
         yield Cast(OID, type_, CastLevel.IMPLICIT, _needs_catalog)

@@ -336,6 +336,12 @@ def is_composite(type_: SqlType) -> bool:
     return bool(type_.fields) and type_.oid != RECORD.oid
 
 
+def is_user_defined(type_: SqlType) -> bool:
+    """Whether this is an enumerated, row or range type that only the catalog knows."""
+    is_range = type_.category is Category.RANGE and type_.oid not in _BY_OID
+    return type_.category is Category.ENUM or bool(type_.fields) or is_range
+
+
 def has_rows(type_: SqlType) -> bool:
     """Whether this is a row type or an array of rows."""
     return bool((type_.element or type_).fields)

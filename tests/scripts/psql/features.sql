@@ -16,6 +16,18 @@ CREATE FUNCTION lib.doubled(n integer DEFAULT 1) RETURNS integer IMMUTABLE STRIC
 CREATE FUNCTION lib.tenant() RETURNS text STABLE SECURITY DEFINER SET search_path = lib LANGUAGE sql
     AS $$SELECT current_setting('app.tenant', true)$$;
 CREATE AGGREGATE lib.total(integer) (SFUNC = int4pl, STYPE = integer, INITCOND = '0');
+CREATE TYPE lib.hours AS RANGE (SUBTYPE = time);
+CREATE CAST (varchar AS lib.mood) WITH INOUT AS IMPLICIT;
+CREATE FUNCTION lib.is_near(integer, integer) RETURNS boolean LANGUAGE sql AS 'SELECT abs($1 - $2) < 2';
+CREATE OPERATOR lib.=~= (FUNCTION = lib.is_near, LEFTARG = integer, RIGHTARG = integer);
+CREATE TABLE app.shift (
+    opens time,
+    closes time,
+    pause lib.hours DEFAULT '[12:00,13:00)',
+    doors lib.positive[] CHECK (cardinality(doors) OPERATOR(lib.=~=) 1),
+    EXCLUDE USING gist (lib.hours(opens, closes) WITH &&)
+);
+INSERT INTO app.shift (opens, closes, doors) VALUES ('9:00', '17:00', '{1,2}');
 
 CREATE TABLE app.guest (
     id integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY,

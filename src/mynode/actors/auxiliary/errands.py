@@ -62,10 +62,12 @@ from mynode.session.backends import Backends, node_of
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList, LockQuestion
-from mynode.sql.functions.sleeping import Sleep
+from mynode.sql.functions.sleeping import InThread, Sleep
 
 ANSWER_PATIENCE_S: Final = 2.0
 """After this time, a request or its response counts as lost."""
+_THREADS: Final = 2
+"""For `InThread`. The disk has threads of its own, so statements cannot hold it up."""
 _LIST_PATIENCE_S: Final = 1.0
 LEADERLESS_S: Final = 10.0
 """After this long without a leader, listeners are sent away: other nodes may have notifications for them."""
@@ -147,6 +149,7 @@ class ErrandsActor:
         self.vacuum: Callable[[Vacuum], Awaitable[None]]
         self._silent: set[NodeId] = set()
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
+        self._threads = trio.CapacityLimiter(_THREADS)
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
         backends.locks = backends.blockers = backends.vacuum = wait_for
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
@@ -158,6 +161,8 @@ class ErrandsActor:
         match errand:
             case Sleep(seconds):
                 return await trio.sleep(seconds)
+            case InThread(work):
+                return await trio.to_thread.run_sync(work, abandon_on_cancel=True, limiter=self._threads)
             case TakeNumbers() | ReadState() | WriteState():
                 return await self._ask_leader(errand)
             case ListLocks() | FindBlockers():

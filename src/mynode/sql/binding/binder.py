@@ -16,10 +16,12 @@ from typing import Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
     CannotCoerceError,
     DatatypeMismatchError,
     FeatureNotSupportedError,
     GroupingError,
+    UndefinedFunctionError,
     WindowingError,
 )
 from mynode.sql import plan
@@ -309,7 +311,17 @@ class Binder:
             return self._calls.function("current_user", (), (), node.position)
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
+        if found is None and node.table is not None and self._is_function_of_row(node.table, node.column):
+            row = ast.WholeRow(node.table, node.position)
+            return self._call(ast.FunctionCall(node.column, (row,), False, False, None, (), node.position))
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
+
+    def _is_function_of_row(self, table: str, name: str) -> bool:
+        """Whether `table.name` means `name(table)`. A stored definition must spell the call out."""
+        catalog = current_catalog()
+        if not catalog.routines or current_notes() is not None or not self._scope.has_source(table):
+            return False
+        return routines.takes_row(name, catalog)
 
     def _version(self, node: ast.ColumnReference) -> Expression | None:
         """`xmin` or `xmax` of a table's row, in the innermost query that has the table."""
@@ -379,14 +391,14 @@ class Binder:
             return Not(self.condition(node.operand, "NOT"))
         if node.operator is ast.UnaryOperator.MINUS and isinstance(node.operand, ast.IntegerLiteral):
             return integer_value(-node.operand.value)
-        return self._operator(node.operator.value, (node.operand,), node.position)
+        return self._operator(node, (node.operand,))
 
     def _binary(self, node: ast.Binary) -> Expression:
         symbol = node.operator.value
         rows = self._rows(node.left, node.right) if symbol in COMPARISONS else None
         if rows:
             return compared_rows(self._calls, symbol, rows[0], rows[1], node.position)
-        return self._operator(symbol, (node.left, node.right), node.position)
+        return self._operator(node, (node.left, node.right))
 
     def _rows(self, *nodes: ast.Expression) -> list[Row] | None:
         """The entries of explicit row values, as in `(a, b) = (SELECT c, d …)`; None for other expressions.
@@ -418,8 +430,15 @@ class Binder:
             note_columns(columns_in(bound))
             yield from entries_of(bound) if bound.type.fields else (bound,)
 
-    def _operator(self, symbol: str, operands: Sequence[ast.Expression], position: int) -> Expression:
-        return self._calls.operator(symbol, list(map(self.bind, operands)), _positions(operands), position)
+    def _operator(self, node: ast.Unary | ast.Binary, operands: Sequence[ast.Expression]) -> Expression:
+        bound = list(map(self.bind, operands))
+        try:
+            return self._calls.operator(node.operator.value, bound, _positions(operands), node.position)
+        except (UndefinedFunctionError, AmbiguousFunctionError):
+            own = current_catalog().of_kind("operator") and routines.bind_operator(node, bound, self._calls)
+            if not own:
+                raise
+            return own
 
     def _chain(self, node: ast.Chain) -> Expression:
         chain_id, before = self._ids.id(), self._previous

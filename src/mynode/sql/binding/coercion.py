@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
-from mynode.sql.binding.late import text_search
+from mynode.sql.binding.late import routines, text_search
+from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.bit_strings import from_integer
@@ -107,6 +108,8 @@ def _converted(
         return _as_row(expression, target, level, parameters)
     if target.category is Category.BITS and expression.type is BYTEA and isinstance(expression, Constant):
         return _converted(as_bits(expression), target, level, parameters)
+    if current_catalog().of_kind("cast") and (own := routines.bind_cast(expression, target, level, parameters)):
+        return own
     cast = find_cast(expression.type, target, level)
     if cast is None:
         return None

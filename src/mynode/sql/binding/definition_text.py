@@ -214,6 +214,12 @@ class ExpressionPrinter:
                 return Piece(constant_text(value, BYTEA))
             case ast.Unary(ast.UnaryOperator.NOT, operand):
                 return self._not(self.value(operand))
+            case ast.Unary() | ast.Binary() if (own := self.notes.routine(node)) is not None:
+                symbol = (
+                    own.name if own.schema in search_path() else f"OPERATOR({quote_identifier(own.schema)}.{own.name})"
+                )
+                *left, right = (self._inner(self.value(each)) for each in _sides(node))
+                return Piece(f"({' '.join((*left, symbol, right))})")
             case ast.Unary(operator, operand):
                 return self._enclosed(f"{operator.value} {self._inner(self.value(operand))}", Shape.OPERATOR)
             case ast.Binary(operator, left, right):
@@ -635,6 +641,10 @@ def _relation_text(text: str) -> str:
     if text == "-" or text.isdigit():
         return f"{string_literal(text)}::regclass"
     return f"({constant_text(text, TEXT)})::regclass"  # An older version stored it, and it is looked up at each use.
+
+
+def _sides(node: ast.Unary | ast.Binary) -> tuple[ast.Expression, ...]:
+    return (node.operand,) if isinstance(node, ast.Unary) else (node.left, node.right)
 
 
 def type_text(type_: SqlType) -> str:

@@ -37,6 +37,8 @@ def domain_scope(domain: UserType, ids: ColumnIds) -> Scope:
 
 def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
     """The value with the domain's checks, which raise `NotNullViolationError` or `CheckViolationError` at run time."""
+    if domain.is_array:
+        return Call(routines.checking_elements(domain, current_catalog()), (value,))
     scope = domain_scope(domain, ids)
     with as_stored():
         conditions = [

@@ -49,10 +49,10 @@ from mynode.sql.syntax.other_databases import hint_for_type
 from mynode.values.types import (
     EXTENSION_TYPES,
     TYPE_NAMES,
-    Category,
     SqlType,
     array_of,
     is_stored,
+    is_user_defined,
     record_of,
     type_named,
 )
@@ -400,8 +400,8 @@ def full_type_name(oid: int, name: str) -> str:
 
 
 def schema_of_enum(type_: SqlType) -> str | None:
-    """The schema of an enumerated type; None for other types."""
-    return _schema_with(type_.oid) if type_.category is Category.ENUM else None
+    """The schema of an enumerated type or a user's range type; None for other types."""
+    return _schema_with(type_.oid) if is_user_defined(type_) and not type_.fields else None
 
 
 def _schema_with(oid: int) -> str | None:
@@ -422,15 +422,19 @@ def schema_of_type(name: ast.TypeName) -> str | None:
 @contextmanager
 def types_of(table: Table) -> Iterator[None]:
     """In this block, type names resolve to the types of the table's columns, so its indexes need no catalog."""
-    enums = [
-        single for column in table.columns if (single := column.type.element or column.type).labels or single.fields
-    ]
+    singles = (column.type.element or column.type for column in table.columns)
+    enums = [single for single in singles if is_user_defined(single)]
     known = [*(UserType(enum.name, enum) for enum in enums), *(each.domain for each in table.columns if each.domain)]
     token = _TYPES_OF_TABLE.set(known)
     try:
         yield
     finally:
         _TYPES_OF_TABLE.reset(token)
+
+
+def is_in_index() -> bool:
+    """Whether the stored expressions of an index are being bound; see `types_of`."""
+    return _TYPES_OF_TABLE.get(None) is not None
 
 
 def _user_type(name: ast.TypeName) -> UserType | None:
@@ -442,17 +446,13 @@ def _user_type(name: ast.TypeName) -> UserType | None:
 
 
 def domain_named(name: ast.TypeName) -> UserType | None:
-    """The domain with this name, if it is one. Raises `FeatureNotSupportedError` for an array of it."""
+    """A copy of the domain with this name, if it is one or an array of one. Raises `FeatureNotSupportedError`."""
     found = _user_type(name)
     if found is None or not found.is_domain:
         return None
-    if name.is_array:
-        raise FeatureNotSupportedError(
-            "arrays of domains are not supported yet",
-            position=name.position,
-            hint="Use a domain whose type is an array.",
-        )
-    return replace(found, comment=None)
+    if name.is_array and found.type.element is not None:
+        raise FeatureNotSupportedError("arrays of domains over arrays are not supported", position=name.position)
+    return replace(found, comment=None, is_array=name.is_array)
 
 
 def extension_type(name: ast.TypeName) -> SqlType | None:

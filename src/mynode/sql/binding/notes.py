@@ -97,8 +97,8 @@ class Notes:
         """The name and the columns of an item of FROM."""
         return self._sources.get(self._key(reference))
 
-    def routine(self, call: ast.FunctionCall) -> Routine | None:
-        """The user-defined function that a call means, if it means one."""
+    def routine(self, call: ast.FunctionCall | ast.Unary | ast.Binary) -> Routine | None:
+        """The user-defined function or operator that a node means, if it means one."""
         return self.routines.get(self._key(call))
 
     def join_columns(self, join: ast.Join) -> tuple[str, ...]:

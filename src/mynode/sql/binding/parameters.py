@@ -85,7 +85,7 @@ def _user_type(oid: int, catalog: Catalog) -> SqlType | None:
     for own in (own for schema in catalog.schemas.values() for own in schema.types):
         if oid == own.oid:
             return own.type.base
-        if oid == own.type.array_oid:
+        if oid == own.array_oid:
             return array_of(own.type.base)
     return None
 

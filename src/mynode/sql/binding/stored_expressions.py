@@ -40,7 +40,7 @@ def default_of(column: Column, ids: ColumnIds) -> Expression:
     """The value of the column in a new row for which none is given."""
     if column.identity is not None:
         return Call(next_number(column), ())
-    default = column.default or (column.domain.default if column.domain else None)
+    default = column.default or (column.domain.default if column.domain and not column.domain.is_array else None)
     if default is None:
         return Constant(None, column.type.base)
     with _stored_text():

@@ -5,15 +5,21 @@ For example, `a + 1.5` with an INTEGER column `a` becomes `a::numeric + 1.5`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Final
 
-from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    DatatypeMismatchError,
+    FeatureNotSupportedError,
+    SqlSyntaxError,
+    UndefinedFunctionError,
+)
 from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import coerce, common_type
-from mynode.sql.binding.late import CALLED, collations, text_search
+from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions.function import Function
@@ -83,8 +89,10 @@ class TypedCalls:
         types = [operand.type for operand in operands]
         if symbol == "||" and not _has_own_concatenation(types) and any(type_ in (*TEXTS, UNKNOWN) for type_ in types):
             operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
-            types = [operand.type for operand in operands]
-        function = resolve_operator(symbol, types, position, untyped_parameter=_has_untyped_parameter(operands))
+        resolve = partial(
+            resolve_operator, symbol, position=position, untyped_parameter=_has_untyped_parameter(operands)
+        )
+        function, operands = self._resolved(resolve, operands)
         return self.call_of(function, operands, positions)
 
     def function(self, name: str, arguments: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
@@ -93,12 +101,26 @@ class TypedCalls:
             return collations.on_plain_texts(
                 self, name, arguments, lambda plain: self.function(name, plain, positions, position)
             )
-        types = [argument.type for argument in arguments]
-        function = resolve_function(name, types, position, untyped_parameter=_has_untyped_parameter(arguments))
+        resolve = partial(
+            resolve_function, name, position=position, untyped_parameter=_has_untyped_parameter(arguments)
+        )
+        function, arguments = self._resolved(resolve, arguments)
         if (function.volatile or (function.takes_context and not arguments)) and current_catalog().is_sandbox:
             raise FeatureNotSupportedError(f"a function in an index cannot call {name}(), whose result can change")
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
+
+    def _resolved(
+        self, resolve: Callable[[Sequence[SqlType]], Function], operands: Sequence[Expression]
+    ) -> tuple[Function, Sequence[Expression]]:
+        """The function for the operands, and these after the user-defined casts that it needs."""
+        try:
+            return resolve([operand.type for operand in operands]), operands
+        except UndefinedFunctionError:
+            converted = current_catalog().of_kind("cast") and routines.with_implicit_casts(resolve, operands, self)
+            if not converted:
+                raise
+        return resolve([operand.type for operand in converted]), converted
 
     def call_of(self, function: Function, operands: Sequence[Expression], positions: Sequence[int]) -> Call:
         """A call of a function that is already chosen. `positions` can be shorter than `operands`."""
@@ -119,7 +141,7 @@ class TypedCalls:
     ) -> tuple[Expression, Expression, Function]:
         """Both operands of a comparison, cast to its types, and the function of the comparison."""
         left, right = self.agreed((left, right))
-        function = resolve_operator(symbol, [left.type, right.type], position)
+        function, (left, right) = self._resolved(partial(resolve_operator, symbol, position=position), (left, right))
         sides = [
             self.coerced(side, wanted, CastLevel.IMPLICIT, position)
             for side, wanted in zip((left, right), function.parameters, strict=True)

@@ -67,6 +67,8 @@ def _of_types(objects: CatalogObjects) -> Iterator[Row]:
         for single in (each.domain or each.type.element or each.type for each in type_.attributes):
             if single.oid >= FIRST_OID:
                 yield TYPE_OID, type_.oid, 0, TYPE_OID, single.oid, 0, _NORMAL
+        if not type_.is_domain and type_.type.multirange is None and type_.type.subtype is not None:
+            yield TYPE_OID, type_.oid, 0, TYPE_OID, type_.type.subtype.oid, 0, _INTERNAL
         if type_.is_domain:
             yield TYPE_OID, type_.oid, 0, TYPE_OID, (type_.base or type_.type.element or type_.type).oid, 0, _NORMAL
             yield from ((TYPE_OID, type_.oid, 0, *needed) for needed in named_objects(type_.default, objects))

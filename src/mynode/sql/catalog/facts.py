@@ -168,7 +168,7 @@ class CatalogFacts:
             return name if self._objects.is_visible(relation) else f"{quoted(relation.schema)}.{name}"
         if kind is REGTYPE:
             for schema, type_ in user_types(self._objects.catalog):
-                if oid == type_.oid or (oid == type_.type.array_oid and not type_.is_domain):
+                if oid in (type_.oid, type_.array_oid):
                     prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
                     return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
             known = type_of_oid(oid)

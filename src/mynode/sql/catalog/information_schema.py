@@ -119,7 +119,11 @@ def _column_rows(catalog: Catalog) -> Iterator[Row]:
             _yes(table is not None or "UPDATE" in _events(catalog, key, (number - 1,))),
             str(number),
             "NO",
-            *(_NOTHING if column.domain is None else _of_type(catalog, column.domain.oid, column.domain.name)),
+            *(
+                _NOTHING
+                if column.domain is None or column.domain.is_array
+                else _of_type(catalog, column.domain.oid, column.domain.name)
+            ),
             *_collation_columns(catalog, column),
         )
 
@@ -152,7 +156,7 @@ def _column_type_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _column_domain_rows(catalog: Catalog) -> Iterator[Row]:
     for key, _, column in _columns(catalog):
-        if column.domain is not None:
+        if column.domain is not None and not column.domain.is_array:
             yield *_of_type(catalog, column.domain.oid, column.domain.name), *_of(catalog, key), column.name
 
 

@@ -125,7 +125,7 @@ def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
         pause_if_due()
         for number, column in enumerate(_columns(relation), 1):
             type_, known = column.type, facts_of(column.type)
-            oid, modifier = (type_.oid, type_.modifier) if column.domain is None else (column.domain.oid, -1)
+            oid, modifier = (type_.oid, type_.modifier) if column.domain is None else (column.domain.used_oid, -1)
             yield (
                 relation.oid,
                 column.name,

@@ -24,9 +24,28 @@ def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
         row, of_array = type_rows((type_.type, array_of(type_.type) or type_.type))
         if type_.is_domain:
             base = (type_.type.modifier, type_.type.oid) if type_.base is None else (-1, type_.base.oid)
+            array_oid = type_.array_oid if type_.type.element is None else 0
             default = type_.default and with_type(type_.default, type_.type)
             rules = type_.not_null, default, default and stored_text(default, None)
-            yield type_.oid, type_.name, *row[2:5], False, 0, 0, *row[8:], *home, "d", True, ",", *base, *rules, 0
+            yield (
+                type_.oid,
+                type_.name,
+                *row[2:5],
+                False,
+                0,
+                array_oid,
+                *row[8:],
+                *home,
+                "d",
+                True,
+                ",",
+                *base,
+                *rules,
+                0,
+            )
+            if array_oid:
+                related = array_oid, f"_{type_.name}", *of_array[2:6], type_.oid, *of_array[7:]
+                yield *related, *home, "b", True, ",", -1, 0, False, None, None, 0
         else:
             relation = objects.relation(schema.name, type_.name) if type_.attributes else None
             yield (

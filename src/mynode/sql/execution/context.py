@@ -31,7 +31,7 @@ from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.deferral import Deferral
 from mynode.sql.execution.work_memory import allowance
 from mynode.sql.functions.backends import SessionBackend
-from mynode.sql.functions.system import SessionSettings
+from mynode.sql.functions.system import SessionSettings, settings_of
 from mynode.sql.plan.explain import Measure
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
@@ -191,6 +191,11 @@ class ExecutionContext(Struct):
         if self.settings is None:
             raise FeatureNotSupportedError("this statement can run only in a session")
         return self.settings.backend
+
+    def current_keys(self, cursor: str) -> Row | None:
+        """Like `SessionSettings.current_keys`, also for the cursors of routines."""
+        own = None if self.routines is None else self.routines.activation.cursors.get(cursor)
+        return settings_of(self).current_keys(cursor) if own is None else own.current_keys
 
     def is_replica(self) -> bool:
         """See `IS_REPLICA`. The privilege is checked here, because a setting can come from many places."""

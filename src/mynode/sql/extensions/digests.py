@@ -1,4 +1,4 @@
-"""The extension pgcrypto, as far as digests and random bytes go."""
+"""The extension pgcrypto, as far as digests, random bytes and `passwords` go."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Final
 
 from mynode.base.sql_errors import ExternalRoutineError, InvalidParameterValueError
 from mynode.sql.extensions.available import members_of
+from mynode.sql.extensions.passwords import PASSWORDS
 from mynode.sql.functions.function import Function
 from mynode.values.portions import portions
 from mynode.values.text import shortened
@@ -70,5 +71,6 @@ FUNCTIONS: Final = members_of(
         *(Function("hmac", (type_, type_, TEXT), BYTEA, _hmac) for type_ in (TEXT, BYTEA)),
         Function("gen_random_bytes", (INTEGER,), BYTEA, _random_bytes, takes_context=True, volatile=True),
         Function("gen_random_uuid", (), UUID, lambda _: uuid.uuid4(), takes_context=True, volatile=True),
+        *PASSWORDS,
     ),
 )

@@ -45,7 +45,7 @@ MEMBERS: Final = {
         """% %> %>> <% <-> <->> <->>> <<% <<-> <<<-> set_limit show_limit show_trgm similarity similarity_dist
         strict_word_similarity word_similarity""",
     ),
-    "pgcrypto": ("extensions.digests", "digest gen_random_bytes gen_random_uuid hmac"),
+    "pgcrypto": ("extensions.digests", "crypt digest gen_random_bytes gen_random_uuid gen_salt hmac"),
     "unaccent": ("extensions.unaccent", "unaccent"),
     "uuid-ossp": (
         "extensions.uuids",

@@ -109,7 +109,7 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
         oid = context.facts().function_oid(*_own_name(context, signature[1]), types)
     else:
         oid = context.facts().find(kind, *_own_name(context, text))
-    return None if oid is None else named_object(context, kind, oid)
+    return None if oid is None else named_object(context, kind, int(oid))
 
 
 def _own_name(context: _Context, text: str) -> tuple[str | None, str]:
@@ -150,7 +150,7 @@ def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
 def object_reader(kind: SqlType, source: SqlType) -> Implementation:
     """The cast of a text or a number to a type of `REGISTERED`. Its first argument is the context."""
     if source.category is not TEXT.category:
-        return lambda context, oid: named_object(context, kind, oid)
+        return lambda context, oid: named_object(context, kind, int(oid))
     return partial(_existing, kind)
 
 

@@ -107,7 +107,8 @@ def _of_span(ask: Callable[[Range], Value]) -> Callable[[_Ranges], Value]:
     return lambda ranges: ask(ranges.span)
 
 
-def _constructed(type_: SqlType, lower: Value, upper: Value, brackets: str | None = "[)") -> Range:
+def constructed(type_: SqlType, lower: Value, upper: Value, brackets: str | None = "[)") -> Range:
+    """The constructor of a range type. Raises `SqlError`."""
     if brackets is None:
         raise DataExceptionError("range constructor flags argument must not be null")
     if brackets not in _BRACKETS:
@@ -115,7 +116,8 @@ def _constructed(type_: SqlType, lower: Value, upper: Value, brackets: str | Non
     return range_of(type_, lower, upper, brackets)
 
 
-def _collected(*ranges: Range | None) -> Multirange | None:
+def collected(*ranges: Range | None) -> Multirange | None:
+    """The constructor of a multirange type. Raises `NullValueNotAllowedError`."""
     if ranges == (None,):
         return None
     if None in ranges:
@@ -155,10 +157,10 @@ def _functions(single: SqlType, multi: SqlType, subtype: SqlType) -> Iterator[Fu
             yield Function(end, (type_,), subtype, _of_span(attrgetter(end)), nullable=True)
         yield from functions_for(type_)
     for more in ((), (TEXT,)):
-        yield Function(single.name, (subtype, subtype, *more), single, partial(_constructed, single), strict=False)
-    yield Function(multi.name, (), multi, _collected)
-    yield Function(multi.name, (single,), multi, _collected, strict=False, nullable=True, variadic=True)
-    yield Function("multirange", (single,), multi, _collected)
+        yield Function(single.name, (subtype, subtype, *more), single, partial(constructed, single), strict=False)
+    yield Function(multi.name, (), multi, collected)
+    yield Function(multi.name, (single,), multi, collected, strict=False, nullable=True, variadic=True)
+    yield Function("multirange", (single,), multi, collected)
     yield Function("range_merge", (single, single), single, lambda left, right: _union(left, right).span)
     yield Function("range_merge", (multi,), single, attrgetter("span"))
     yield returning("unnest", (multi,), (("unnest", single),), attrgetter("parts"))

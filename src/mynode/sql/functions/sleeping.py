@@ -17,6 +17,12 @@ class Sleep(Errand):
     seconds: float
 
 
+class InThread(Errand):
+    """Waits for a long call of C code that releases the GIL and raises nothing. Result: what it returns."""
+
+    work: Callable[[], object]
+
+
 class _Context(Protocol):
     now: datetime
     clock: Callable[[], datetime] | None

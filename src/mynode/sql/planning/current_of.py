@@ -8,8 +8,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from typing import Protocol
 
 from mynode.base.sql_errors import InvalidCursorStateError
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -17,11 +19,15 @@ from mynode.sql import plan
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.system import settings_of
 from mynode.sql.plan.expressions import And, Call, ColumnValue, Expression
-from mynode.values.types import BYTEA, TEXT, Value
+from mynode.values.types import BYTEA, TEXT, Row, Value
+
+
+class _Context(Protocol):
+    transaction: Transaction
+
+    def current_keys(self, cursor: str) -> Row | None: ...
 
 
 def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: TableNames) -> Expression:
@@ -34,7 +40,7 @@ def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: T
         return calls.comparison("=", ColumnValue(replace(scan.columns[-1], type=BYTEA)), Call(key, (cursor,)), 0)
     rows = TableRows(table)
 
-    def value(ordinal: int, context: ExecutionContext, name: str) -> Value:
+    def value(ordinal: int, context: _Context, name: str) -> Value:
         record = context.transaction.get(find(context, name))
         return None if record is None else rows.decode(record)[ordinal]
 
@@ -46,9 +52,8 @@ def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: T
     return tests[0] if len(tests) == 1 else And(tuple(tests))
 
 
-def _current_key(table: Table, prefixes: tuple[bytes, ...], context: ExecutionContext, name: str) -> bytes:
-    own = None if context.routines is None else context.routines.activation.cursors.get(name)
-    keys = settings_of(context).current_keys(name) if own is None else own.current_keys
+def _current_key(table: Table, prefixes: tuple[bytes, ...], context: _Context, name: str) -> bytes:
+    keys = context.current_keys(name)
     if keys is None:
         raise InvalidCursorStateError(f'cursor "{name}" is not positioned on a row')
     found = [key for key in keys if isinstance(key, bytes) and key.startswith(prefixes)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Final
 
 from mynode.base.pausing import with_pauses
@@ -22,13 +23,14 @@ from mynode.sql.routines import texts
 from mynode.sql.routines.data_types import PSEUDO_TYPES, referenced_type, type_text, user_type
 from mynode.sql.routines.definitions import find_routine
 from mynode.sql.routines.dependents import all_triggers, types_of
+from mynode.sql.routines.operator_definitions import cast_rows, operator_rows
 from mynode.sql.routines.resolution import named
 from mynode.sql.routines.settings import as_text
 from mynode.sql.routines.syntax import parse_signature_text
 from mynode.values.arrays import Vector
 from mynode.values.types import ObjectId, Row, SqlType, type_of_oid
 
-_PROC, _TRIGGER, _TYPE, _CLASS, _NAMESPACE = 1255, 2620, 1247, 1259, 2615
+_PROC, _TRIGGER, _TYPE, _CLASS, _NAMESPACE, _OPERATOR, _CAST = 1255, 2620, 1247, 1259, 2615, 2617, 2605
 """The oids of the system tables."""
 _LANGUAGES: Final = {"internal": 12, "sql": 14, "plpgsql": 13_560}
 _BITS: Final = {"BEFORE": 2, "INSERT": 4, "DELETE": 8, "UPDATE": 16, "TRUNCATE": 32, "INSTEAD OF": 64, "AFTER": 0}
@@ -52,8 +54,16 @@ def _type_oid(reference: TypeReference, objects: CatalogObjects) -> int:
     return reference if isinstance(reference, int) else _row_types(objects)[reference]
 
 
+def _called(objects: CatalogObjects) -> Iterator[Routine]:
+    return (each for each in with_pauses(objects.catalog.routines.values()) if each.is_called)
+
+
+def _class_of(of: Routine | Trigger) -> int:
+    return {"operator": _OPERATOR, "cast": _CAST}.get(of.kind, _PROC) if isinstance(of, Routine) else _TRIGGER
+
+
 def _routines(objects: CatalogObjects) -> Iterator[Row]:
-    for routine in with_pauses(objects.catalog.routines.values()):
+    for routine in _called(objects):
         parameters, inputs = routine.parameters, routine.inputs
         has_modes = any(each.mode != "i" for each in parameters)
         defaults = [each.default for each in inputs if each.default is not None]
@@ -153,20 +163,24 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
     commented += [trigger for _, trigger in all_triggers(objects.catalog)]
     for each in commented:
         if each.comment is not None:
-            yield FIRST_ID + each.id, _PROC if isinstance(each, Routine) else _TRIGGER, 0, each.comment
+            yield FIRST_ID + each.id, _class_of(each), 0, each.comment
 
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for routine in with_pauses(objects.catalog.routines.values()):
-        yield _PROC, FIRST_ID + routine.id, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
-        yield from ((_PROC, FIRST_ID + routine.id, _PROC, FIRST_ID + part, 0, "n") for part in routine.parts)
+        own = _class_of(routine), FIRST_ID + routine.id
+        if routine.is_constructor:
+            yield *own, _TYPE, _type_oid(routine.result, objects), 0, "i"
+            continue
+        yield *own, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
+        yield from ((*own, _PROC, FIRST_ID + part, 0, "n") for part in routine.parts)
         for parameter in routine.parameters:
-            yield from ((_PROC, FIRST_ID + routine.id, *needed) for needed in named_objects(parameter.default, objects))
+            yield from ((*own, *needed) for needed in named_objects(parameter.default, objects))
         for each in types_of(routine):
             if isinstance(each, tuple):
-                yield _PROC, FIRST_ID + routine.id, _CLASS, objects.oid_of(RelationKey(each[0])), 0, "n"
-            elif (own := user_type(each, objects.catalog)) is not None:
-                yield _PROC, FIRST_ID + routine.id, _TYPE, own[1].oid, 0, "n"
+                yield *own, _CLASS, objects.oid_of(RelationKey(each[0])), 0, "n"
+            elif (found := user_type(each, objects.catalog)) is not None:
+                yield *own, _TYPE, found[1].oid, 0, "n"
     for relation, trigger in with_pauses(all_triggers(objects.catalog)):
         yield _TRIGGER, FIRST_ID + trigger.id, _PROC, FIRST_ID + trigger.function, 0, "n"
         yield _TRIGGER, FIRST_ID + trigger.id, _CLASS, objects.oid_of(relation.key), 0, "a"
@@ -197,7 +211,7 @@ def _built_in(reference: TypeReference) -> SqlType | None:
 
 def _standard_routines(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
-    for routine in with_pauses(catalog.routines.values()):
+    for routine in _called(objects):
         yield (
             *_specific(routine, catalog),
             catalog.database_name,
@@ -218,7 +232,7 @@ def _standard_routines(objects: CatalogObjects) -> Iterator[Row]:
 
 def _standard_parameters(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
-    for routine in with_pauses(catalog.routines.values()):
+    for routine in _called(objects):
         for number, each in enumerate(routine.parameters, 1):
             yield (
                 *_specific(routine, catalog),
@@ -279,6 +293,14 @@ FILLINGS: Final[Mapping[str, Filling]] = {
         "typelem typarray",
         _types,
     ),
+    "pg_catalog.pg_operator": Filling(
+        "oid oprname oprnamespace oprowner oprkind oprleft oprright oprresult oprcode",
+        lambda objects: operator_rows(objects, partial(_type_oid, objects=objects)),
+    ),
+    "pg_catalog.pg_cast": Filling(
+        "oid castsource casttarget castfunc castcontext castmethod",
+        lambda objects: cast_rows(objects, partial(_type_oid, objects=objects)),
+    ),
     "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
     "pg_catalog.pg_depend": Filling("classid objid refclassid refobjid refobjsubid deptype", _dependencies),
     "information_schema.routines": Filling(
@@ -321,7 +343,7 @@ def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = Fa
         relation, trigger = triggers[oid]
         return texts.trigger_definition(trigger, relation, catalog, pretty=pretty)
     routine = catalog.routines.get(oid - FIRST_ID)
-    if routine is None:
+    if routine is None or not routine.is_called:
         return None
     match what:
         case "functiondef":

@@ -34,7 +34,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import ColumnValue, Expression
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
-from mynode.values.arrays import change_elements
+from mynode.values.arrays import change_elements, elements
 from mynode.values.casts import CastLevel
 from mynode.values.records import Record
 from mynode.values.types import (
@@ -60,7 +60,8 @@ ANY_ELEMENT: Final = 2283
 ANY_ELEMENTS: Final = {ANY_ELEMENT: "anyelement", 2776: "anynonarray", 3500: "anyenum"}
 ANY_COMPATIBLES: Final = {5077: "anycompatible", 5079: "anycompatiblenonarray"}
 ANY_ARRAYS: Final = {2277: "anyarray", 5078: "anycompatiblearray"}
-POLYMORPHIC: Final = ANY_ELEMENTS | ANY_COMPATIBLES | ANY_ARRAYS
+ANY_RANGES: Final = {3831: "anyrange", 4537: "anymultirange"}
+POLYMORPHIC: Final = ANY_ELEMENTS | ANY_COMPATIBLES | ANY_ARRAYS | ANY_RANGES
 PSEUDO_TYPES: Final = {
     **POLYMORPHIC,
     VOID.oid: "void",
@@ -176,6 +177,21 @@ def _restriction(type_: SqlType, catalog: Catalog) -> Callable[[ExecutionContext
     return of_row if type_ is single else lambda context, array: change_elements(array, partial(of_row, context))
 
 
+def checking_elements(domain: UserType, catalog: Catalog) -> Function:
+    """The function that checks the rules of a domain for each element of an array."""
+    single = DataType(domain.type, replace(domain, is_array=False))
+    type_ = array_of(single.type) or unreachable("stored types have arrays")
+
+    def check(context: ExecutionContext, array: tuple[Value, ...]) -> Value:
+        for element in with_pauses(elements(array)):
+            single.convert(element, single.type, context)
+        return array
+
+    new = Function(f"{CAST_SYMBOL}{domain.name}[]", (type_,), type_, check, takes_context=True)
+    found: Function = catalog.derived.setdefault((checking_elements, domain), new)
+    return found
+
+
 def field_types(row: Record, type_: SqlType) -> list[SqlType]:
     """The types of a row's entries. The values must tell them if the row is only known to be a `record`."""
     return [field for _, field in type_.fields] if type_.fields else list(map(_type_of_value, row.values))
@@ -236,11 +252,11 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
         if written.is_row:
             return _relation(written.names, catalog).key, False
         column = _column(written, catalog)
-        return column.domain.oid if column.domain else column.type.oid
+        return column.domain.used_oid if column.domain else column.type.oid
     if written.schema is None and written.name in _PSEUDO_OIDS and not written.is_array:
         return _PSEUDO_OIDS[written.name]
     if (domain := domain_named(written)) is not None:
-        return domain.oid
+        return domain.used_oid
     tables = TableNames(catalog)
     key = tables.key(ast.TableName(written.schema, written.name, written.position))
     is_relation = (key in catalog.tables or key in catalog.views) and user_type_with_schema(written) is None
@@ -301,7 +317,9 @@ def _referenced(reference: TypeReference, catalog: Catalog) -> DataType:
         raise UndefinedTypeError(f"type with OID {reference} does not exist")
     own = found[1]
     if own.is_domain:
-        return DataType(own.type, replace(own, comment=None))
+        is_array = reference != own.oid
+        type_ = (array_of(own.type) or own.type) if is_array else own.type
+        return DataType(type_, replace(own, comment=None, is_array=is_array))
     if reference != own.oid:
         return DataType(array_of(own.type) or own.type)
     return DataType(own.type, None, list(map(_of_column, own.attributes)))
@@ -311,7 +329,7 @@ def user_type(oid: int, catalog: Catalog) -> tuple[str, UserType] | None:
     """The user-defined type that has this oid, or whose array type has it, with the name of its schema."""
     for schema in catalog.schemas.values():
         for type_ in schema.types:
-            if oid == type_.oid or (not type_.is_domain and oid == type_.type.array_oid):
+            if oid in (type_.oid, type_.array_oid):
                 return schema.name, type_
     return None
 

@@ -8,6 +8,7 @@ from typing import Final
 
 from mynode.base.sql_errors import (
     AmbiguousFunctionError,
+    DependentObjectsError,
     DuplicateFunctionError,
     FeatureNotSupportedError,
     InsufficientPrivilegeError,
@@ -32,6 +33,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.routines import aggregates, settings, syntax
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
+    ANY_RANGES,
     POLYMORPHIC,
     TRIGGER,
     reference_to,
@@ -128,6 +130,10 @@ def _owned(signature: syntax.Signature, kind: str, tables: TableNames) -> Routin
     routine = find_routine(signature, kind, tables.catalog)
     if kind == "function" and routine.aggregation is not None:
         raise WrongObjectTypeError(f'"{routine.name}" is an aggregate function', hint="Write AGGREGATE for FUNCTION.")
+    if routine.is_constructor:
+        raise DependentObjectsError(
+            f"function {routine.name} is a part of a range type", hint="Change the type instead."
+        )
     tables.need(USAGE, tables.catalog.schemas[routine.schema])
     tables.need(OWNERSHIP, routine)
     check_needs(tables)
@@ -244,7 +250,10 @@ def _result(statement: syntax.CreateRoutine, parameters: Sequence[Parameter], ca
 
 def _check_types(routine: Routine, catalog: Catalog) -> None:
     results = [routine.result, *(each.type for each in routine.outputs)]
-    if any(each in POLYMORPHIC for each in results) and not any(each in POLYMORPHIC for each in routine.signature):
+    if any(
+        not kinds.keys().isdisjoint(results) and kinds.keys().isdisjoint(routine.signature)
+        for kinds in (POLYMORPHIC, ANY_RANGES)
+    ):
         detail = "A function with a polymorphic result needs at least one polymorphic input."
         raise InvalidFunctionDefinitionError("cannot determine result data type", detail=detail)
     for parameter in routine.parameters:
@@ -336,11 +345,14 @@ def _altered(statement: syntax.AlterRoutine, tables: TableNames, context: Execut
             shown = signature_text(new, catalog)
             raise DuplicateFunctionError(f'function {shown} already exists in schema "{new.schema}"')
         rename_in_callers(old, new, context)
-    if statement.owner is None:
-        return new
-    me, owner, schema = current_role(catalog), role_named(catalog, statement.owner), catalog.schemas[old.schema]
+    return new if statement.owner is None else with_new_owner(new, statement.owner, catalog)
+
+
+def with_new_owner(routine: Routine, name: ast.Identifier, catalog: Catalog) -> Routine:
+    """The routine after OWNER TO. Raises `SqlError`."""
+    me, owner, schema = current_role(catalog), role_named(catalog, name), catalog.schemas[routine.schema]
     if not is_member(catalog, me, owner, by_set_role=True):
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
     if not (me.is_superuser or has_privilege(catalog, owner, schema, CREATE)):
         raise denied(schema, CREATE)
-    return replace(new, owner=owner.id)
+    return replace(routine, owner=owner.id)

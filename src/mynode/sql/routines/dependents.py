@@ -26,7 +26,7 @@ from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import exists, type_text
-from mynode.sql.routines.texts import signature_text
+from mynode.sql.routines.texts import described
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -48,13 +48,13 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
     """Drop routines, and with `cascade` the triggers and definitions that call them. Raises `DependentObjectsError`."""
     catalog, dropped = tables.catalog, list[str]()
     for routine in routines:
-        what, now = _described(routine, catalog), context.unrecorded_catalog()
+        what, now = described(routine, catalog), context.unrecorded_catalog()
         if routine.id not in now.routines:  # CASCADE has dropped it.
             continue
         if users := [each for each in now.routines.values() if routine.id in each.parts]:
             if not cascade and not set(users) <= set(routines):
-                raise still_needed(what, [f"{_described(each, catalog)} depends on {what}" for each in users])
-            dropped += [_described(each, catalog) for each in users if each not in routines]
+                raise still_needed(what, [f"{described(each, catalog)} depends on {what}" for each in users])
+            dropped += [described(each, catalog) for each in users if each not in routines]
             drop_routines(users, tables, context, cascade=cascade)
             now = context.unrecorded_catalog()
         triggers = [each for each in all_triggers(now) if routine.id in _called_by_trigger(*each, now)]
@@ -75,7 +75,7 @@ def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> 
     mixed = [str(each) for each, called in callers if old.id in called and len(called) > 1]
     mixed += [_trigger(*each) for each in all_triggers(catalog) if _name(old) in names_in(each[1].condition or "")]
     if mixed:
-        what = _described(old, catalog)
+        what = described(old, catalog)
         raise FeatureNotSupportedError(
             f"cannot rename {what} in {mixed[0]}", hint="Drop that, and create it afterwards."
         )
@@ -103,7 +103,9 @@ def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, s
     """The definitions that call a function with this routine's name, each with the ids of those that it means."""
     namesakes = {each.id for each in functions_named(_name(routine), catalog)}
     for definition in definitions(catalog):
-        if _name(routine) in names_in(definition.text):
+        if not routine.is_called:
+            yield definition, _called_by(definition, catalog)
+        elif _name(routine) in names_in(definition.text):
             yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, catalog)
 
 
@@ -138,10 +140,6 @@ def _drop_triggers(triggers: Sequence[tuple[Table | View, Trigger]], context: Ex
     for relation in {relation.key: relation for relation, _ in triggers}.values():
         kept = tuple(trigger for trigger in relation.triggers if trigger.id not in ids)
         put_object(context.transaction, replace(relation, triggers=kept))
-
-
-def _described(routine: Routine, catalog: Catalog) -> str:
-    return f"function {signature_text(routine, catalog)}"
 
 
 def _trigger(relation: Table | View, trigger: Trigger) -> str:
@@ -208,10 +206,11 @@ def _check_routines(before: Catalog, tables: TableNames, context: ExecutionConte
     for routine in catalog.routines.values():
         if routine.id not in causes and (part := next((each for each in routine.parts if each in causes), None)):
             lost.append((routine, causes[part]))
-    if lost and not cascade:
-        raise still_needed(lost[0][1], [f"{_described(routine, before)} depends on {what}" for routine, what in lost])
+    named = [(described(routine, before), what) for routine, what in lost if not routine.is_constructor]
+    if named and not cascade:
+        raise still_needed(named[0][1], [f"{each} depends on {what}" for each, what in named])
     if lost:
-        tables.cascade([_described(routine, before) for routine, _ in lost])
+        tables.cascade([each for each, _ in named])
         _drop_triggers(
             [each for each in all_triggers(catalog) if any(each[1].function == routine.id for routine, _ in lost)],
             context,

@@ -47,7 +47,7 @@ from mynode.sql.routines.settings import WITHOUT_SESSION
 from mynode.storage.tree import Tree
 from mynode.values.datetimes import EPOCH_UTC
 from mynode.values.time_zones import session_zone, use_session_zone, zone_named
-from mynode.values.types import SqlType
+from mynode.values.types import SqlType, is_user_defined
 
 T = TypeVar("T")
 Owned = TypeVar("Owned", Routine, UserType, Collation, Configuration, Dictionary, Extension)
@@ -116,10 +116,11 @@ def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
         parts = {part for each in routines.values() for part in each.parts}
         oids = {type_ for each in routines.values() for type_ in types_of(each)}
         for each in candidates:
-            if each.id in parts or (_words(each.name) <= words and each.kind != "procedure" and each.result != TRIGGER):
+            is_named = _words(each.name) <= words  # This is true for every operator and cast.
+            if each.id in parts or (is_named and each.kind != "procedure" and each.result != TRIGGER):
                 routines[each.id] = each
         for own in (own for schema in catalog.schemas.values() for own in schema.types):
-            if _words(own.name) <= words or own.oid in oids or own.type.array_oid in oids:
+            if _words(own.name) <= words or own.oid in oids or own.array_oid in oids:
                 types[own.oid] = own
     dropped = (each for each in old.additions.extensions if catalog.additions.extension(each.name) is None)
     extensions = tuple(sorted((*catalog.additions.extensions, *dropped), key=lambda each: each.id))
@@ -204,7 +205,7 @@ class Sandbox:
 def sandbox_of(table: Table, index: Index) -> Sandbox:
     """Where the index computes its entries."""
     singles = (column.type.element or column.type for column in table.columns)
-    return _sandbox(index.routine_copies, tuple(each for each in singles if each.labels or each.fields))
+    return _sandbox(index.routine_copies, tuple(each for each in singles if is_user_defined(each)))
 
 
 @lru_cache(_KEPT_SANDBOXES)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final, NoReturn
 
 from mynode.base.frozen import Frozen
@@ -36,13 +37,15 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.functions.function import Function
+from mynode.sql.functions import ranges
+from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.registry import choose, is_aggregate, is_function, resolve_function, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import Call, Constant, Expression
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     ANY_COMPATIBLES,
+    ANY_RANGES,
     POLYMORPHIC,
     PSEUDO_TYPES,
     TRIGGER,
@@ -55,7 +58,20 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.casts import CastLevel
 from mynode.values.records import Record
-from mynode.values.types import RECORD, TEXT, TEXT_ARRAY, TEXTS, UNKNOWN, Category, Row, SqlType, Value, array_of
+from mynode.values.types import (
+    RECORD,
+    TEXT,
+    TEXT_ARRAY,
+    TEXTS,
+    UNKNOWN,
+    Category,
+    Row,
+    SqlType,
+    Value,
+    array_of,
+    multirange_of,
+    range_within,
+)
 
 _SYNTAX: Final = frozenset({"coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof"})
 _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
@@ -67,7 +83,8 @@ def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
     if by_name is None:
         by_name = {}
         for routine in catalog.routines.values():
-            by_name.setdefault((routine.schema, routine.name), []).append(routine)
+            if routine.is_called:
+                by_name.setdefault((routine.schema, routine.name), []).append(routine)
         catalog.derived[named] = by_name
     path = [each for each in search_path() if not is_temporary(each)] if schema is None else [real_schema(schema)]
     return [routine for each in dict.fromkeys(path) for routine in by_name.get((each, name), ())]
@@ -76,6 +93,11 @@ def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
 def is_visible(name: str, catalog: Catalog) -> bool:
     """Whether a call without a schema can mean a routine."""
     return bool(named(None, name, catalog)) and not (name in _SYNTAX or name in WINDOW_FUNCTIONS or is_aggregate(name))
+
+
+def takes_row(name: str, catalog: Catalog) -> bool:
+    """Whether a function with this name has the row of a table or view as its first parameter."""
+    return any(each.signature and isinstance(each.signature[0], tuple) for each in named(None, name, catalog))
 
 
 class Choice(Frozen):
@@ -154,7 +176,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
         raise InvalidSchemaNameError(f'schema "{node.schema}" does not exist', position=node.position)
     candidates: dict[Function, Choice] = {}
     for routine in named(node.schema, node.name, catalog):
-        if (choice := _arranged(routine, node, given, catalog)) is not None:
+        if (choice := arranged(routine, node, given, catalog)) is not None:
             _add_candidate(candidates, choice)
     may_be_built_in = kind == "function" and is_function(node.name, node.schema)
     built_in = _built_in(node, given) if may_be_built_in else []
@@ -213,7 +235,7 @@ def _refuse(node: ast.FunctionCall, given: Sequence[SqlType], kind: str, *, is_a
     raise UndefinedFunctionError(f"{call} does not exist", position=node.position, hint=hint)
 
 
-def _arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog) -> Choice | None:
+def arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog) -> Choice | None:
     """The routine as a candidate; None if the number or the names of the arguments do not fit."""
     parameters = routine.parameters
     open_ = [ordinal for ordinal, each in enumerate(parameters) if each.is_input or routine.kind == "procedure"]
@@ -233,12 +255,16 @@ def _arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType]
     actual = [(parameters[ordinal], type_) for ordinal, type_ in zip(ordinals, given, strict=True)]
     actual += [(each, _default(each).type) for each in missing if each.type in POLYMORPHIC]
     elements = _polymorphic(actual, gathers=gathers)
-    if elements is None:
+    singles = {range_within(type_) for each, type_ in actual if each.type in ANY_RANGES and type_ is not UNKNOWN}
+    if elements is None or len(singles) > 1:
         return None
 
     def type_of(reference: TypeReference) -> DataType | None:
         if reference not in POLYMORPHIC:
             return referenced_type(reference, catalog)
+        if reference in ANY_RANGES:
+            single = next(iter(singles), None)
+            return single and DataType(multirange_of(single) if "multi" in PSEUDO_TYPES[reference] else single)
         element = elements.get(reference in _COMPATIBLE)
         found = element and (array_of(element) if reference in ANY_ARRAYS else element)
         return None if found is None else DataType(found)
@@ -273,6 +299,11 @@ def _polymorphic(actual: Sequence[tuple[Parameter, SqlType]], *, gathers: bool) 
             if type_.element is None:
                 return None
             type_ = type_.element.base
+        elif type_ is not UNKNOWN and parameter.type in ANY_RANGES:
+            single = range_within(type_)
+            if single is None or single.subtype is None or type_.element or (single is type_) == ("multi" in name):
+                return None
+            type_ = single.subtype
         elif (name.endswith("nonarray") and type_.element) or (
             name == "anyenum" and type_.category is not Category.ENUM
         ):
@@ -370,6 +401,9 @@ def _function(instance: Instance, *, in_from: bool) -> Function:
         volatile=routine.volatility == "v",
         routine=routine,
     )
+    if routine.is_constructor:
+        function = replace(function, implementation=_constructor(result), takes_context=False)
+        function = replace(function, strict=result.multirange is None)
     outputs = routine.outputs
     column = outputs[0].name if in_from and len(outputs) == 1 and outputs[0].name else routine.name
     if routine.returns_set:
@@ -377,10 +411,19 @@ def _function(instance: Instance, *, in_from: bool) -> Function:
     if not in_from:
         return function
 
-    def one_row(context: ExecutionContext, *arguments: Value) -> Row:
-        return (None if routine.is_strict and None in arguments else instance.call(context, *arguments),)
+    call = (lambda _, *values: function.implementation(*values)) if routine.is_constructor else instance.call
 
-    return replace(function, strict=False, columns=((column, result),), rows=one_row)
+    def one_row(context: ExecutionContext, *arguments: Value) -> Row:
+        return (None if routine.is_strict and None in arguments else call(context, *arguments),)
+
+    return replace(function, strict=False, takes_context=True, columns=((column, result),), rows=one_row)
+
+
+def _constructor(type_: SqlType) -> Implementation:
+    """What makes a value of a range type from its bounds, or of a multirange type from an array of ranges."""
+    if type_.multirange is not None:
+        return partial(ranges.constructed, type_)
+    return lambda parts=(): ranges.collected(*parts)
 
 
 def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]]) -> Call:

@@ -25,11 +25,14 @@ from mynode.sql.routines import syntax
 from mynode.sql.routines.data_types import DataType
 from mynode.sql.routines.definitions import change_routine, check_language
 from mynode.sql.routines.invocation import Instance
+from mynode.sql.routines.operator_definitions import OperatorChange, change_operator, parse_operator_change
+from mynode.sql.routines.range_types import CreateRange, create_range, parse_range_type
 from mynode.sql.routines.resolution import call_of, chosen
 from mynode.sql.routines.schema_elements import plan_schema
 from mynode.sql.routines.segments import as_segment
 from mynode.sql.routines.trigger_definitions import change_trigger
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.tokens import tokenize
 from mynode.values.records import Record
 from mynode.values.types import VOID
@@ -39,7 +42,7 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
     """The plan of an `ast.RoutineStatement`. A definition needs none: it looks up its names when it runs."""
     if [token.value for token in islice(tokenize(text), 2)] == ["create", "schema"]:
         return plan_schema(text)
-    statement = syntax.parse_statement_text(text)
+    statement = syntax.whole(text, _statement)
     if isinstance(statement, ast.FunctionCall):
         return _call(statement, tables, parameters)
     if isinstance(statement, syntax.Do):
@@ -52,6 +55,10 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
         try:
             if isinstance(statement, syntax.TriggerChange):
                 tag = change_trigger(statement, names, context)
+            elif isinstance(statement, OperatorChange):
+                tag = change_operator(statement, names, context)
+            elif isinstance(statement, CreateRange):
+                tag = create_range(statement, names, context)
             else:
                 tag = change_routine(statement, names, context)
         except SqlError:  # A routine can catch the error, and the view may be outdated.
@@ -62,6 +69,16 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
         return Completion(tag, -1, notices=tuple(names.notices))
 
     return plan.Compiled(without_rows(define))
+
+
+def _statement(cursor: Cursor) -> syntax.Statement | OperatorChange | CreateRange:
+    verb, *rest = [token.value for token in islice(tokenize(cursor.text), 3)]
+    words = rest[:2] if verb == "comment" else rest[:1]
+    if verb not in ("create", "alter", "drop", "comment") or words[-1] not in ("operator", "cast", "type"):
+        return syntax.parse_statement(cursor)
+    for _ in (verb, *words):
+        cursor.advance()
+    return parse_range_type(cursor) if words[-1] == "type" else parse_operator_change(cursor, verb, words[-1])
 
 
 def _do(statement: syntax.Do) -> plan.Compiled:

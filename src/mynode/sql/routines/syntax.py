@@ -160,7 +160,8 @@ Statement: TypeAlias = RoutineChange | TriggerChange | Do | ast.FunctionCall
 """A `FunctionCall` stands for CALL."""
 
 
-def _whole(text: str, parse: Callable[[Cursor], T]) -> T:
+def whole(text: str, parse: Callable[[Cursor], T]) -> T:
+    """The text as `parse` reads it. Raises `SqlError`."""
     cursor = Cursor(text, parse_query, parse_expression)
     found = parse(cursor)
     while cursor.accept(";"):
@@ -169,29 +170,24 @@ def _whole(text: str, parse: Callable[[Cursor], T]) -> T:
     return found
 
 
-def parse_statement_text(text: str) -> Statement:
-    """The syntax tree of an `ast.RoutineStatement`. Raises `SqlError`."""
-    return _whole(text, _statement)
-
-
 def parse_type_text(text: str) -> WrittenType:
     """The type of a variable."""
-    return _whole(text, _type)
+    return whole(text, _type)
 
 
 def parse_call_text(text: str) -> ast.FunctionCall:
     """A CALL."""
-    return _whole(text, _call)
+    return whole(text, _call)
 
 
 def parse_signature_text(text: str) -> Signature:
     """A routine as `regprocedure` names it."""
-    return _whole(text, _signature)
+    return whole(text, _signature)
 
 
 def parse_granted(text: str) -> tuple[str, tuple[Signature, ...]]:
     """`{FUNCTION | PROCEDURE | ROUTINE} signature, ...`."""
-    return _whole(text, lambda cursor: (_expect(cursor, *KINDS), _listed(cursor, _signature)))
+    return whole(text, lambda cursor: (_expect(cursor, *KINDS), _listed(cursor, _signature)))
 
 
 # --- words ------------------------------------------------------------------------------------------------------------
@@ -237,7 +233,8 @@ def _expression_text(cursor: Cursor) -> str:
     return cursor.text_since(start)
 
 
-def _statement(cursor: Cursor) -> Statement:
+def parse_statement(cursor: Cursor) -> Statement:
+    """A statement about routines or triggers."""
     if cursor.token.value == "call":
         return _call(cursor)
     word = _expect(cursor, "do", "create", "alter", "drop", "comment")

@@ -142,3 +142,13 @@ def condition_text(trigger: Trigger, relation: Table | View, *, pretty: bool = F
 
 def _column_names(relation: Table | View) -> dict[int, str]:
     return {column.slot: column.name for column in relation.columns} if isinstance(relation, Table) else {}
+
+
+def described(routine: Routine, catalog: Catalog) -> str:
+    """The routine as messages name it."""
+    types = [type_text(each, catalog) for each in routine.signature]
+    if routine.kind == "cast":
+        return f"cast from {types[0]} to {type_text(routine.result, catalog)}"
+    if routine.kind == "operator":
+        return f"operator {routine.name}({','.join(['NONE', *types][-2:])})"
+    return f"function {signature_text(routine, catalog)}"

@@ -8,13 +8,13 @@ The WHEN of an AFTER trigger is tested when the row is written. A deferred trigg
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
-from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
+from mynode.relation.routines import BUILT_IN_TRIGGERS, SUPPRESS_REDUNDANT, Trigger
 from mynode.relation.schema import Table
 from mynode.sql.binding.late import text_search
 from mynode.sql.binding.names import use_types
@@ -25,8 +25,10 @@ from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import DataType, rows_of
+from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.invocation import Instance
 from mynode.values.arrays import Vector
+from mynode.values.packing import pack
 from mynode.values.records import Record
 from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, Value, array_of
 
@@ -53,11 +55,13 @@ class _Ready:
             self.condition = Compiler((*old, *new)).rows(condition, ())
         self._row = rows_of(table)
         self._types = [self._row, self._row, *_OTHER_VARIABLES]
-        self._function = (
-            Instance(routine, (), self._row)
-            if routine
-            else text_search.vector_updater(trigger, table, catalog.additions)
-        )
+        self._function: Instance | Callable[[Row], Row] | None = None
+        if routine is not None:
+            self._function = Instance(routine, (), self._row)
+        elif trigger.function != SUPPRESS_REDUNDANT:
+            self._function = text_search.vector_updater(trigger, table, catalog.additions)
+        elif (trigger.timing, trigger.events, trigger.for_each_row) != ("BEFORE", ("UPDATE",), True):
+            raise RoutineError("39P01", "suppress_redundant_updates_trigger must be fired BEFORE UPDATE, FOR EACH ROW")
         oid = FIRST_ID + table.id if table.id else objects_of(catalog).oid_of(table.key)
         arguments = Vector(trigger.arguments) if trigger.arguments else None
         self._facts = oid, table.name, table.name, table.schema, len(trigger.arguments), arguments
@@ -72,6 +76,8 @@ class _Ready:
         self, event: str, old: Row | None, new: Row | None, changed: _Changed | None, context: ExecutionContext
     ) -> Row | None:
         """Run the function. Returns the row that it returns."""
+        if self._function is None:  # Equal values can look different, as 1.0 and 1.00 do.
+            return None if pack(new) == pack(old) else new
         if not isinstance(self._function, Instance):
             return new and self._function(new)
         trigger, names = self.trigger, self._row.names
@@ -176,7 +182,8 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
     found: list[_Ready] = []
     for trigger in table.triggers:
         is_about_others = event == "UPDATE" and trigger.columns and slots.isdisjoint(trigger.columns)
-        if event == "UPDATE" and trigger.function in BUILT_IN_TRIGGERS:  # They run only if one of their texts is set.
+        is_for_vector = trigger.function in BUILT_IN_TRIGGERS and trigger.function != SUPPRESS_REDUNDANT
+        if event == "UPDATE" and is_for_vector:  # It runs only if one of its texts is set.
             texts = {column.slot for column in table.columns if column.name in trigger.arguments[2:]}
             is_about_others = is_about_others or slots.isdisjoint(texts)
         if (

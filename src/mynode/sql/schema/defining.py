@@ -23,7 +23,7 @@ from mynode.relation.schema import Column
 from mynode.sql.binding.definition_text import relation_argument
 from mynode.sql.binding.dependencies import Kind, Name
 from mynode.sql.binding.late import collations
-from mynode.sql.binding.names import current_catalog, schema_of_type
+from mynode.sql.binding.names import current_catalog, full_type_name, schema_of_type
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored
@@ -36,7 +36,7 @@ from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted, string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.text import format_text
-from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value
+from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value, is_user_defined
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
 
@@ -95,7 +95,16 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
                 continue
             elif isinstance(value, Constant):
                 text = stored_form(value.value)
-            yield node.position, string_literal(text) + ("" if id(node) in typed else f"::{type_.name}")
+            yield node.position, string_literal(text) + ("" if id(node) in typed else f"::{_stored_name(type_)}")
+
+
+def _stored_name(type_: SqlType) -> str:
+    single = type_.element or type_
+    return (
+        full_type_name(single.oid, single.name) + "[]" * (single is not type_)
+        if is_user_defined(single)
+        else type_.name
+    )
 
 
 def _innermost(type_: SqlType) -> SqlType:

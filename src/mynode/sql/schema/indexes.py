@@ -29,6 +29,7 @@ from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
+from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
@@ -127,6 +128,13 @@ def immutable(
     zone. So the stored text, which is always bound in UTC, must mean the same as the written one.
     """
     text = without_table(for_storing(written, bind))
+    with taking_notes() as notes:
+        bind(written.expression)
+    if not all(routine.is_called for routine in notes.routines.values()):
+        raise FeatureNotSupportedError(
+            "user-defined operators and casts are not supported in indexes, generated columns and partition keys",
+            hint="Call their functions instead.",
+        )
     bound = bind(written.expression)
     is_same = bound_as_stored(text, bind) == bound
     calls = [node.function for node in walk(bound) if isinstance(node, Call)]

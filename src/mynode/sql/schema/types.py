@@ -42,7 +42,18 @@ from mynode.sql.schema.indexes import change_expressions
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import STRING, tokenize
-from mynode.values.types import SqlType, Value, array_of, composite_type, enum_type, has_rows, is_composite
+from mynode.values.types import (
+    Category,
+    SqlType,
+    Value,
+    array_of,
+    composite_type,
+    enum_type,
+    has_rows,
+    is_composite,
+    multirange_of,
+    range_type,
+)
 
 _DEEPEST_DOMAIN: Final = 16
 _LONGEST_LABEL_BYTES: Final = 63
@@ -65,6 +76,10 @@ def create_type(
         tag, new = "CREATE TYPE", with_attributes(draft, attributes)
     else:
         base, type_ = domain_named(statement.type), resolve_column_type(statement.type)
+        if base is not None and base.is_array:
+            raise FeatureNotSupportedError(
+                "domains over arrays of domains are not supported", position=statement.type.position
+            )
         if base is not None and len(base.lineage()) >= _DEEPEST_DOMAIN:
             raise ProgramLimitExceededError(f"domains can be nested at most {_DEEPEST_DOMAIN} deep")
         tag, new = (
@@ -91,6 +106,10 @@ def _with_labels(enum: UserType, labels: tuple[str, ...]) -> UserType:
         if len(label.encode()) > _LONGEST_LABEL_BYTES:
             raise InvalidNameError(f"an enum label has at most {_LONGEST_LABEL_BYTES} bytes")
         seen.add(label)
+    if (subtype := enum.type.subtype) is not None:
+        own = enum.type
+        new = own.multirange and range_type(enum.name, own.oid, own.array_oid, subtype, own.multirange)
+        return replace(enum, type=new or replace(own, name=enum.name))
     if enum.attributes:
         return replace(enum, type=composite_type(enum.name, enum.type.oid, enum.type.array_oid, enum.type.fields))
     return replace(enum, type=enum_type(enum.name, enum.type.oid, enum.type.array_oid, labels))
@@ -128,6 +147,17 @@ def find_type(name: ast.TableName, tables: TableNames, *, only_domain: bool) -> 
     return found
 
 
+def _is_multirange(own: UserType) -> bool:
+    return not own.is_domain and own.type.subtype is not None and own.type.multirange is None
+
+
+def _refuse_multirange(own: UserType) -> None:
+    if _is_multirange(own):
+        raise DependentObjectsError(
+            f"type {own.name} is a part of type {own.type.subtype}", hint="Change that instead."
+        )
+
+
 def _type_name(name: ast.TableName) -> ast.TypeName:
     return ast.TypeName(name.name, (), name.position, schema=name.schema)
 
@@ -139,6 +169,7 @@ def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes
     """The plan of ALTER TYPE or ALTER DOMAIN. New constraints check all rows; renaming a label rewrites them."""
     action, catalog = statement.action, tables.catalog
     schema, old = find_type(statement.name, tables, only_domain=statement.kind == "domain")
+    _refuse_multirange(old)
     if isinstance(action, ast.RenameTable):
         _check_free(action.new_name.name, schema, action.position)
     home = schema
@@ -189,7 +220,7 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
                     raise UndefinedObjectError(message, position=action.position)
                 tables.skip(message)
             return replace(old, checks=checks)
-    if old.is_domain or old.attributes:
+    if old.is_domain or old.type.category is not Category.ENUM:
         raise WrongObjectTypeError(f"{old.name} is not an enum")
     labels = list(old.type.labels)
     named = action.old if isinstance(action, ast.RenameLabel) else action.neighbour
@@ -275,6 +306,8 @@ class _Change:
         if single is not old and is_composite(single):
             fields = tuple((name, self.type(entry)) for name, entry in single.fields)
             old, new = single, composite_type(single.name, single.oid, single.array_oid, fields)
+        if single.subtype is old and old.multirange:
+            old, new = single, multirange_of(new)
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_
 
     def text(self, text: str) -> str:
@@ -299,7 +332,7 @@ class _Change:
                 return self.user_type(domain) != domain
 
     def user_type(self, type_: UserType) -> UserType:
-        type_ = self._new if type_.oid == self._old.oid else type_
+        type_ = replace(self._new, is_array=type_.is_array) if type_.oid == self._old.oid else type_
         checks = tuple(replace(check, condition=self.text(check.condition)) for check in type_.checks)
         base, default = (type_.base and self.user_type(type_.base), type_.default and self.text(type_.default))
         attributes = tuple(
@@ -416,6 +449,7 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
             tables.skip(f'type "{name}" does not exist')
         else:
             schema, found = find_type(name, tables, only_domain=statement.kind == "domain")
+            _refuse_multirange(found)
             named.append((schema.name, found))
     dropped = dict.fromkeys(pair for each in named for pair in _dependent_types(_Change.finding(*each), catalog))
     findings = [_Change.finding(*pair) for pair in dropped]
@@ -427,7 +461,7 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
         if any(each.column(column) != column for each in findings for column in table.columns)
     }
     dependent = [
-        *(f"type {pair[1].name}" for pair in dropped if pair not in named),
+        *(f"type {pair[1].name}" for pair in dropped if pair not in named and not _is_multirange(pair[1])),
         *(f"column {name} of table {shown(key)}" for key, names in columns.items() for name in names),
         *(f"view {shown(key)}" for key in views),
     ]

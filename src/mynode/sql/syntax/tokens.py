@@ -46,6 +46,7 @@ STRING: Final = "string"
 BYTES: Final = "bytes"
 BITS: Final = "bits"
 PARAMETER: Final = "parameter"
+OTHER_OPERATOR: Final = "operator symbol"
 END: Final = "end of statement"
 
 
@@ -83,6 +84,16 @@ _QUOTED_NAME: Final = r'"(?:[^"]++|"")*+'
 _DOLLAR_STRING: Final = r"(?P<tag>\$(?:[^\W\d]\w*+)?\$)(?>(?-i:[^$]++|(?!(?P=tag))\$)*)"
 _LINE_COMMENT: Final = r"--[^\r\n]*+"
 _WORD: Final = r"[^\W\d][\w$]*+"
+_OPERATOR: Final = (
+    r"\.\.|::|=>|:=|&&|&<|&>|-\|-|"
+    r"<<?<?->>?>?|<<?%|%>>?|%[%#]|#=|!!|@@@|"
+    r"@>|<@|<=|>=|<>|!=|<<=?|->>?|>>=?|\|\|/|\|\||\|/|!?~~?\*?|#>>?|#-|@[?@]|[-+*/%^<>=;:.\[\]&|#@]"
+)
+_OPERATOR_PART: Final = r"(?:[+*/<>=~!@#%^&|]|-(?!-))"
+"""Of a user-defined operator. Its last character cannot end a prefix operator, so `a*-b` stays two operators.
+
+`==` is left out, because it is a common mistake that gets a hint.
+"""
 
 _SPACE_KIND: Final = kinds.Whitespace
 _PUNCTUATION_KIND: Final = kinds.Punctuation
@@ -98,6 +109,7 @@ _UNICODE_STRING_KIND: Final = kinds.String.Other
 _UNICODE_NAME_KIND: Final = kinds.Name.Other
 _DOLLAR_STRING_KIND: Final = kinds.Literal
 _OPERATOR_KIND: Final = kinds.Operator
+_OTHER_OPERATOR_KIND: Final = kinds.Operator.Other
 _COMMENT_KIND: Final = kinds.Comment
 
 _PATTERNS: Final = [
@@ -115,11 +127,10 @@ _PATTERNS: Final = [
     (r"0[xXoObB]\w*+|(?:[0-9]\w*+(?:\.\w*+)?|\.[0-9]\w*+)(?:(?<=[eE])[+-]\w++)?", _OTHER_NUMBER_KIND),
     (_LINE_COMMENT, _COMMENT_KIND),
     (
-        r"\.\.|::|=>|:=|&&|&<|&>|-\|-|"
-        r"<<?<?->>?>?|<<?%|%>>?|%[%#]|#=|!!|@@@|"
-        r"@>|<@|<=|>=|<>|!=|<<=?|->>?|>>=?|\|\|/|\|\||\|/|!?~~?\*?|#>>?|#-|@[?@]|[-+*/%^<>=;:.\[\]&|#@]",
-        _OPERATOR_KIND,
+        rf"(?!(?:==|{_OPERATOR})(?!{_OPERATOR_PART})){_OPERATOR_PART}+[*<>=^&|](?!{_OPERATOR_PART})",
+        _OTHER_OPERATOR_KIND,
     ),
+    (_OPERATOR, _OPERATOR_KIND),
     (r"\?|\$[0-9]\w*+", _PARAMETER_KIND),
     (rf'{_QUOTED_NAME}"', _QUOTED_NAME_KIND),
     (rf"{_DOLLAR_STRING}(?-i:(?P=tag))", _DOLLAR_STRING_KIND),
@@ -220,6 +231,8 @@ def _in_windows(text: str, start: int) -> Iterator[tuple[object, str]]:
 def _rarer_token(kind: object, text: str, found: str, position: int) -> Token:
     if kind is _PARAMETER_KIND:
         return Token(PARAMETER, found, _parameter_number(found, position), position)
+    if kind is _OTHER_OPERATOR_KIND:
+        return Token(OTHER_OPERATOR, found, found, position)
     if kind is _OTHER_NUMBER_KIND:
         return _number(found, position)
     if kind is _QUOTED_NAME_KIND:

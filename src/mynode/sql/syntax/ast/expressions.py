@@ -198,6 +198,12 @@ class BinaryOperator(Enum):
     WITH_FIELDS = "#="
 
 
+class OtherOperator(Frozen):
+    """A symbol that only a user-defined operator can have."""
+
+    value: str
+
+
 class LogicalOperator(Enum):
     """Operators that connect any number of conditions."""
 
@@ -231,7 +237,7 @@ class Unary(Located):
 class Binary(Located):
     """`left operator right`. `a + b + c` is `(a + b) + c`; a long chain is a `Chain`."""
 
-    operator: BinaryOperator
+    operator: BinaryOperator | OtherOperator
     left: Expression
     right: Expression
     position: int

@@ -320,6 +320,8 @@ class Reindex(Located):
 class Maintain(Located):
     """`VACUUM`, `ANALYZE` or `REINDEX`, with the tables that it names. `command` is the first word.
 
+    It also stands for a statement without an effect, whose tag is `command`.
+
     Attributes:
         analyzed: if it gathers statistics, the columns that are named after each table.
         is_automatic: the cluster has issued the ANALYZE.

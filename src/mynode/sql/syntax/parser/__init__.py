@@ -20,7 +20,13 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
-from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutPolicies, AboutRoutines
+from mynode.sql.syntax.parser.refused import (
+    AboutExtensions,
+    AboutMaterialized,
+    AboutPolicies,
+    AboutRoutines,
+    WithoutEffect,
+)
 from mynode.sql.syntax.parser.statements import parse_statement
 from mynode.sql.syntax.tokens import END
 
@@ -49,6 +55,8 @@ def parse(text: str) -> ast.Statement:
         return ast.MaterializedStatement(text, 1)
     except AboutPolicies:
         return ast.PolicyStatement(text, 1)
+    except WithoutEffect as accepted:
+        return ast.Maintain(str(accepted), (), 1)
     except RecursionError:
         # This happens only if the caller's stack is deep already: MAX_NESTING is far below Python's limit.
         raise StatementTooComplexError("the statement is nested too deeply") from None

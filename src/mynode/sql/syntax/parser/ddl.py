@@ -46,7 +46,8 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     refuse(cursor, "CREATE")
     if cursor.accept("TABLE"):
         return parse_create_table(cursor, position)
-    if cursor.accept("VIEW"):
+    cursor.hint("VIEW")
+    if cursor.symbol in ("VIEW", "RECURSIVE"):
         return parse_create_view(cursor, or_replace=False, position=position)
     if cursor.accept("INDEX"):
         return parse_create_index(cursor, unique=False, position=position)
@@ -56,7 +57,6 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.accept_words("OR", "REPLACE"):
         is_temporary = cursor.token.value in ("temp", "temporary") and cursor.advance()
         refuse(cursor, "CREATE")
-        cursor.expect("VIEW")
         view = parse_create_view(cursor, or_replace=True, position=position)
         return replace(view, view=in_temporary_schema(view.view)) if is_temporary else view
     raise cursor.error()
@@ -71,7 +71,8 @@ def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange:
     cursor.advance()
     if cursor.accept("TABLE"):
         return parse_create_table(cursor, position, is_temporary=True)
-    if cursor.accept("VIEW"):
+    cursor.hint("VIEW")
+    if cursor.symbol in ("VIEW", "RECURSIVE"):
         view = parse_create_view(cursor, or_replace=False, position=position)
         return replace(view, view=in_temporary_schema(view.view))
     if cursor.token.value == "sequence":

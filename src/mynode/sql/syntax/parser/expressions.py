@@ -42,7 +42,7 @@ from mynode.sql.syntax.parser.literals import (
     parse_string,
 )
 from mynode.sql.syntax.parser.names import parse_collation, parse_type
-from mynode.sql.syntax.tokens import BITS, BYTES, DECIMAL, IDENTIFIER, INTEGER, PARAMETER, STRING
+from mynode.sql.syntax.tokens import BITS, BYTES, DECIMAL, IDENTIFIER, INTEGER, OTHER_OPERATOR, PARAMETER, STRING
 
 QUERY_TAILS: Final = frozenset({"EXCEPT", "INTERSECT", "UNION", "ORDER", "LIMIT", "OFFSET", "FETCH", "FOR"})
 """The words that can continue a query after its SELECT or VALUES."""
@@ -350,6 +350,11 @@ def _binary(operator: ast.BinaryOperator, power: int) -> _Infix:
     return _Infix(power, parse)
 
 
+def _other_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
+    token = cursor.advance()
+    return ast.Binary(ast.OtherOperator(token.value), left, parse_expression(cursor, precedence.OTHER), token.position)
+
+
 def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     """`left OPERATOR(schema.symbol) right`, with the binding power OTHER. The schema does not matter."""
     position = cursor.advance().position
@@ -364,6 +369,8 @@ def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     cursor.expect(")")
     if symbol in _LIKES:
         return _like_by_symbol(cursor, left, symbol, position)
+    if symbol == OTHER_OPERATOR:
+        return ast.Binary(ast.OtherOperator(token.value), left, parse_expression(cursor, precedence.OTHER), position)
     if symbol not in _BINARY_SYMBOLS:
         raise UndefinedFunctionError(f"operator does not exist: {symbol}", position=position)
     operator = ast.BinaryOperator(symbol)
@@ -606,6 +613,7 @@ _INFIXES: Final[dict[str, _Infix]] = {
             ast.BinaryOperator.WITH_FIELDS,
         )
     },
+    OTHER_OPERATOR: _Infix(precedence.OTHER, _other_operator),
     PARAMETER: _Infix(precedence.OTHER, _has_key),
     **dict.fromkeys(_LIKES, _Infix(precedence.OTHER, _like_operator)),
     "+": _binary(ast.BinaryOperator.ADD, precedence.ADDITIVE),

@@ -24,7 +24,7 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
     position = cursor.advance().position
     cursor.expect("ON")
     kind = _COMMENTED.get(cursor.token.value.upper())
-    if cursor.token.value in ("function", "procedure", "aggregate", "routine", "trigger"):
+    if cursor.token.value in ("function", "procedure", "aggregate", "routine", "trigger", "operator", "cast"):
         raise AboutRoutines
     if cursor.token.value in ("extension", "collation", "text"):
         raise AboutExtensions

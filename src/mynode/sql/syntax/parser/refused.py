@@ -8,17 +8,12 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql.syntax.parser.cursor import Cursor
-
-_FUNCTION: Final = "Use a function."
+from mynode.sql.syntax.tokens import tokenize
 
 REFUSED: Final = {
-    "CREATE OPERATOR": ("user-defined operators are", _FUNCTION),
-    "CREATE CAST": ("user-defined casts are", _FUNCTION),
     "CREATE EVENT": ("event triggers are", "Run the statements in your migrations."),
     "CREATE RULE": ("rules are", "Use a view for queries, and change its underlying tables."),
-    "CREATE RECURSIVE": ("recursive views are", "Use CREATE VIEW ... AS WITH RECURSIVE ..."),
     "CREATE FOREIGN": ("foreign tables are", "Copy the data with COPY."),
-    "CREATE STATISTICS": ("statistics are", "The planner estimates row counts automatically."),
     "CREATE TABLESPACE": ("tablespaces are", "Each node keeps all its data in one directory."),
     "INHERITS": (
         "table inheritance is",
@@ -41,6 +36,8 @@ _OF_ROUTINES: Final = frozenset(
         "CALL",
         "DO",
         *(f"CREATE {word}" for word in ("FUNCTION", "PROCEDURE", "AGGREGATE", "ROUTINE", "TRIGGER", "CONSTRAINT")),
+        "CREATE OPERATOR",
+        "CREATE CAST",
     )
 )
 
@@ -61,6 +58,10 @@ class AboutPolicies(Exception):
     """The same for an `ast.PolicyStatement`."""
 
 
+class WithoutEffect(Exception):
+    """Ends the parsing of a statement that has nothing to do here. Its argument is the command tag."""
+
+
 def refuse(cursor: Cursor, before: str = "") -> None:
     """Raise `FeatureNotSupportedError` if the words in `before` and the current word begin a refused statement.
 
@@ -75,6 +76,8 @@ def refuse(cursor: Cursor, before: str = "") -> None:
         raise AboutMaterialized
     if words == "CREATE POLICY":
         raise AboutPolicies
+    if words == "CREATE STATISTICS":  # They would only tune PostgreSQL's planner.
+        raise WithoutEffect(f"{next(tokenize(cursor.text)).value.upper()} STATISTICS")
     what, instead = REFUSED.get(words, (None, None))
     if what is not None:
         raise cursor.unsupported(what, instead)

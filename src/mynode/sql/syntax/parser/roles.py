@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Final
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_cascade, parse_large_object, parse_table
+from mynode.sql.syntax.parser.refused import WithoutEffect
 from mynode.sql.syntax.parser.settings import parse_defaults
 from mynode.sql.syntax.tokens import END, INTEGER, STRING
 
@@ -24,6 +26,9 @@ _WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication"})
 _PLURALS: Final = {"tables": "TABLE", "sequences": "SEQUENCE", "schemas": "SCHEMA", "databases": "DATABASE"}
 _KINDS: Final = frozenset(_PLURALS.values())
 _ROUTINES: Final = ("function", "procedure", "routine")
+_FOR_EVERYBODY: Final = re.compile(r"ON\s+(TYPE|DOMAIN|LANGUAGE)\s+(?!TO\b)[\w\"]", re.IGNORECASE)
+_FUTURE_TYPES: Final = re.compile(r"ON\s+TYPES\b", re.IGNORECASE)
+"""Every role may use every type and language, so there is nothing to grant."""
 _OTHER_KINDS: Final = frozenset({"domain", "foreign", "language", "parameter", "tablespace", "type"})
 
 
@@ -183,6 +188,8 @@ def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedOb
         cursor.advance()
         cursor.expect("FOR")
     privileges = _parse_privileges(cursor)
+    if not revokes and cursor.continues_with(_FOR_EVERYBODY if parse_objects is _parse_objects else _FUTURE_TYPES):
+        raise WithoutEffect("GRANT" if parse_objects is _parse_objects else "ALTER DEFAULT PRIVILEGES")
     objects = parse_objects(cursor) if cursor.accept("ON") else None
     cursor.expect("FROM" if revokes else "TO")
     roles = _parse_roles(cursor)

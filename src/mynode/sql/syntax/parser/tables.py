@@ -56,7 +56,7 @@ def parse_create_table(
     table = parse_table(cursor)
     if is_temporary:
         table = in_temporary_schema(table)
-    if cursor.symbol in ("AS", "ON"):
+    if cursor.symbol in ("AS", "ON", "WITH"):
         return _parse_filled_table(cursor, table, if_not_exists, (), position)
     columns: list[ast.ColumnDefinition] = []
     constraints: list[ast.TableConstraint] = []
@@ -68,7 +68,7 @@ def parse_create_table(
         cursor.expect("(")
         if cursor.at_name() and cursor.following.symbol in (",", ")"):
             names = parse_names(cursor)
-            if cursor.symbol not in ("AS", "ON"):
+            if cursor.symbol not in ("AS", "ON", "WITH"):
                 raise cursor.error("AS", hint="Columns need types, except in CREATE TABLE ... AS.")
             return _parse_filled_table(cursor, table, if_not_exists, names, position)
         if cursor.symbol != ")":
@@ -144,7 +144,10 @@ def _parse_on_commit(cursor: Cursor, table: ast.TableName) -> ast.OnCommit | Non
 def _parse_filled_table(
     cursor: Cursor, table: ast.TableName, if_not_exists: bool, columns: tuple[ast.Identifier, ...], position: int
 ) -> ast.CreateTableAs:
-    """`[ON COMMIT ...] AS query [WITH [NO] DATA]`."""
+    """`[WITH (parameters)] [ON COMMIT ...] AS query [WITH [NO] DATA]`."""
+    if cursor.symbol == "WITH":
+        cursor.advance()
+        skip_storage_parameters(cursor)
     on_commit = _parse_on_commit(cursor, table)
     cursor.expect("AS")
     query = cursor.query_parser(cursor)

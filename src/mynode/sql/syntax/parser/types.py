@@ -13,6 +13,7 @@ from mynode.sql.syntax.parser.names import (
     parse_type,
     with_collation,
 )
+from mynode.sql.syntax.parser.refused import AboutRoutines
 from mynode.sql.syntax.parser.roles import at_owner, parse_owner
 from mynode.sql.syntax.parser.tables import parse_table_constraint
 from mynode.sql.syntax.tokens import STRING
@@ -29,8 +30,10 @@ def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum | ast.Cre
             attributes.append((parse_column(cursor), with_collation(cursor, parse_type(cursor))[0]))
         cursor.expect(")")
         return ast.CreateComposite(name, tuple(attributes), position)
+    if cursor.symbol == "AS" and cursor.following.value == "range":
+        raise AboutRoutines  # Its constructors are routines.
     if cursor.symbol != "AS" or cursor.following.value != "enum":
-        raise cursor.unsupported("types other than enumerated types, composite types and domains are")
+        raise cursor.unsupported("types with functions for input and output are", "Use a domain or a composite type.")
     cursor.advance()
     cursor.advance()
     cursor.expect("(")

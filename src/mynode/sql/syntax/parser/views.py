@@ -6,7 +6,9 @@ from typing import Final
 
 from mynode.base.sql_errors import InvalidParameterValueError, SqlError
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser.cursor import Cursor
+from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
 from mynode.sql.syntax.parser.queries import parse_query
 from mynode.values.text import parse_text
@@ -16,15 +18,21 @@ _OPTIONS: Final = ("security_barrier", "security_invoker", "check_option")
 
 
 def parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast.CreateView:
-    """`view [(columns)] [WITH (options)] AS query` after CREATE VIEW."""
+    """`[RECURSIVE] VIEW view [(columns)] [WITH (options)] AS query` after CREATE."""
+    is_recursive = cursor.symbol == "RECURSIVE" and cursor.advance()
+    cursor.expect("VIEW")
     view = parse_table(cursor)
-    columns = parse_columns(cursor) if cursor.symbol == "(" else ()
+    columns = parse_columns(cursor) if is_recursive or cursor.symbol == "(" else ()
     options = parse_view_options(cursor, with_values=True) if cursor.accept("WITH") else ()
     cursor.expect("AS")
     start = cursor.token.position
     with cursor.without_parameters():
         query = parse_query(cursor)
     text = cursor.text_since(start)
+    if is_recursive:
+        name, names = quoted(view.name), ", ".join(quoted(column.name) for column in columns)
+        text = f"WITH RECURSIVE {name} ({names}) AS ({text}) SELECT {names} FROM {name}"
+        query = parse_query(Cursor(text, parse_query, parse_expression))
     check_position = cursor.token.position if cursor.symbol == "WITH" else None
     if cursor.accept("WITH"):
         level = "CASCADED" if cursor.symbol == "CHECK" else cursor.expect_word("LOCAL", "CASCADED")

@@ -1,0 +1,143 @@
+"""User-defined operators and casts. Each is stored as a routine that stands for a function (`Routine.function`).
+
+A cast has no name. Like the operators of extensions, these can be used even if their schema is not on the search path.
+So an operator applies only where no built-in one fits; otherwise it could take over the queries of other roles.
+No stored text names them, so what depends on them is found by binding it (`dependents`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import product
+from typing import Final
+
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionError
+from mynode.relation.catalog import Catalog
+from mynode.relation.routines import Routine
+from mynode.sql.binding.names import current_catalog, is_in_index
+from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions.conversions import cast_function
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.registry import choose
+from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.routines.data_types import referenced_type
+from mynode.sql.routines.resolution import Choice, arranged, call_of
+from mynode.sql.syntax import ast
+from mynode.values.casts import CastLevel, find_cast
+from mynode.values.types import TEXT, UNKNOWN, SqlType
+
+LEVELS: Final = {"i": CastLevel.IMPLICIT, "a": CastLevel.ASSIGNMENT, "e": CastLevel.EXPLICIT}
+"""The levels of casts, by their letters in `pg_cast`, from the widest use to the narrowest."""
+_MOST_TRIED_ARGUMENTS: Final = 6
+
+
+def _note(routine: Routine, node: object) -> None:
+    if (notes := current_notes()) is not None:
+        notes.routines[id(node)] = routine
+
+
+def _node(routine: Routine, count: int, position: int) -> ast.FunctionCall:
+    arguments = (ast.NullLiteral(position),) * count
+    return ast.FunctionCall(routine.name, arguments, False, False, None, (), position, schema=routine.schema)
+
+
+def _called(routine: Routine, operands: Sequence[Expression], calls: TypedCalls, catalog: Catalog) -> Call:
+    """The call of the function for which an operator or a cast stands."""
+    if isinstance(routine.function, str):
+        return calls.function(routine.function, operands, (), 0)
+    function = catalog.routines[routine.function or unreachable("it has a function")]
+    node = _node(function, len(operands), 0)
+    choice = arranged(function, node, [each.type for each in operands], catalog)
+    return call_of(choice or unreachable("its types were checked"), node, operands, calls, catalog, in_from=False)
+
+
+# --- operators --------------------------------------------------------------------------------------------------------
+
+
+def bind_operator(node: ast.Unary | ast.Binary, operands: Sequence[Expression], calls: TypedCalls) -> Expression | None:
+    """The call of a user-defined operator; None if none fits."""
+    catalog, symbol, types = current_catalog(), node.operator.value, [each.type for each in operands]
+    candidates: dict[Function, Choice] = {}
+    for routine in catalog.of_kind("operator"):
+        if routine.name == symbol and (choice := arranged(routine, _node(routine, len(types), 0), types, catalog)):
+            candidates[Function(symbol, tuple(map(choice.wanted, choice.ordinals)), UNKNOWN, unreachable)] = choice
+    known = next((each for each in types if each is not UNKNOWN), UNKNOWN)
+    assumed = tuple(known if each is UNKNOWN else each for each in types)
+    exact = [each for each in candidates if each.parameters == assumed]
+    best = exact or choose(candidates, types, untyped_parameter=False)
+    if not best:
+        return None
+    if len(best) > 1:
+        raise AmbiguousFunctionError(f"operator is not unique: {symbol}", position=node.position)
+    _note(candidates[best[0]].routine, node)
+    converted = calls.call_of(best[0], operands, (node.position,) * len(operands)).arguments
+    return _called(candidates[best[0]].routine, converted, calls, catalog)
+
+
+# --- casts ------------------------------------------------------------------------------------------------------------
+
+
+def cast_types(cast: Routine, catalog: Catalog) -> tuple[SqlType, SqlType]:
+    """The source and the target of a cast."""
+    return referenced_type(cast.signature[0], catalog).type, referenced_type(cast.result, catalog).type
+
+
+def _casts_from(source: SqlType, level: CastLevel, catalog: Catalog) -> Iterator[tuple[Routine, SqlType]]:
+    allowed = list(LEVELS)[: list(LEVELS.values()).index(level) + 1]
+    for cast in catalog.of_kind("cast"):
+        given, target = cast_types(cast, catalog)
+        if cast.body in allowed and given is source:
+            yield cast, target
+
+
+def bind_cast(value: Expression, target: SqlType, level: CastLevel, parameters: ParameterTypes) -> Expression | None:
+    """The value after a user-defined cast; None if there is none at this level."""
+    if is_in_index():  # It was created without the cast, and must keep its meaning.
+        return None
+    catalog = current_catalog()
+    cast = next((each for each, type_ in _casts_from(value.type, level, catalog) if type_ is target), None)
+    if cast is None:
+        return None
+    _note(cast, cast)
+    if cast.function is None:
+        return _through_text(value, target)
+    calls = TypedCalls(parameters)
+    return calls.coerced(_called(cast, (value,), calls, catalog), target, CastLevel.IMPLICIT, 0)
+
+
+def _through_text(value: Expression, target: SqlType) -> Expression:
+    """WITH INOUT."""
+    for type_ in (TEXT, target):
+        if value.type is not type_:
+            step = find_cast(value.type, type_, CastLevel.EXPLICIT) or unreachable("every type has a text form")
+            value = Call(cast_function(step), (value,))
+    return value
+
+
+def with_implicit_casts(
+    resolve: Callable[[Sequence[SqlType]], object], operands: Sequence[Expression], calls: TypedCalls
+) -> list[Expression] | None:
+    """The operands after the fewest user-defined implicit casts for which `resolve` finds a function, if any."""
+    catalog = current_catalog()
+    options = [
+        [each.type, *(target for _, target in _casts_from(each.type, CastLevel.IMPLICIT, catalog))] for each in operands
+    ]
+    if sum(len(types) > 1 for types in options) > _MOST_TRIED_ARGUMENTS:
+        return None
+
+    def count(types: Sequence[SqlType]) -> int:
+        return sum(type_ is not each.type for type_, each in zip(types, operands, strict=True))
+
+    for types in sorted(product(*options), key=count)[1:]:
+        pause_if_due()
+        try:
+            resolve(types)
+        except UndefinedFunctionError:
+            continue
+        pairs = zip(operands, types, strict=True)
+        return [each if to is each.type else calls.coerced(each, to, CastLevel.IMPLICIT, 0) for each, to in pairs]
+    return None

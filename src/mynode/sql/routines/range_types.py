@@ -1,0 +1,102 @@
+"""CREATE TYPE ... AS RANGE. It stores the type, its multirange type, and their constructors.
+
+As in PostgreSQL, the constructors are routines. So definitions and indexes can call them like any other function.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from mynode.base.frozen import Frozen
+from mynode.base.sql_errors import DuplicateObjectError, FeatureNotSupportedError, SqlSyntaxError, UndefinedObjectError
+from mynode.relation.catalog import FIRST_OID, new_id, put_object, put_schema
+from mynode.relation.routines import CONSTRUCTOR, Parameter, Routine
+from mynode.relation.schema import UserType
+from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type
+from mynode.sql.binding.privileges import current_role
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.routines.definitions import check_needs
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser.cursor import Cursor
+from mynode.sql.syntax.parser.names import parse_table, parse_type
+from mynode.values.types import STORED_TYPES, TEXT, SqlType, is_comparable, multirange_of, range_type
+
+_OPTIONS = ("SUBTYPE", "MULTIRANGE_TYPE_NAME", "SUBTYPE_DIFF", "SUBTYPE_OPCLASS", "COLLATION", "CANONICAL")
+
+
+class CreateRange(Frozen):
+    """`CREATE TYPE name AS RANGE (SUBTYPE = type, ...)`."""
+
+    name: ast.TableName
+    subtype: ast.TypeName
+    multirange: ast.TableName | None
+
+
+def parse_range_type(cursor: Cursor) -> CreateRange:
+    """What follows CREATE TYPE. The options that only tune PostgreSQL's indexes are ignored."""
+    name, subtype, multirange = parse_table(cursor), None, None
+    cursor.expect("AS")
+    cursor.expect_word("RANGE")
+    separator = "("
+    while cursor.accept(separator):
+        option, separator = cursor.expect_word(*_OPTIONS), ","
+        if option == "CANONICAL":
+            raise cursor.unsupported("canonical functions of range types are")
+        cursor.expect("=")
+        if option == "SUBTYPE":
+            subtype = parse_type(cursor)
+        elif (value := parse_table(cursor)) and option == "MULTIRANGE_TYPE_NAME":
+            multirange = value
+        elif option == "COLLATION" and value.name not in ("C", "POSIX", "default"):
+            raise FeatureNotSupportedError("a range of texts can only have the collation C", position=value.position)
+    cursor.expect(")")
+    if subtype is None:
+        raise SqlSyntaxError('type attribute "subtype" is required', position=name.position)
+    return CreateRange(name, subtype, multirange)
+
+
+def create_range(statement: CreateRange, tables: TableNames, context: ExecutionContext) -> str:
+    """Carry out the statement. Returns its command tag; raises `SqlError`."""
+    context.require_upgrade("range types")
+    transaction, name = context.transaction, statement.name.name
+    schema = tables.catalog.schemas[tables.schema_for(statement.name)]
+    check_needs(tables)
+    subtype = _subtype(statement.subtype)
+    multi_name = name.replace("range", "multirange", 1) if "range" in name else f"{name}_multirange"
+    if statement.multirange is not None:
+        if statement.multirange.schema not in (None, schema.name):
+            raise FeatureNotSupportedError("a multirange type must be in the schema of its range type")
+        multi_name = statement.multirange.name
+    for each in (name, multi_name):
+        if (
+            any(type_.name == each for type_ in schema.types)
+            or tables.is_taken(schema.name, each)
+            or name == multi_name
+        ):
+            raise DuplicateObjectError(f'type "{each}" already exists')
+    oid, array_oid, multi_oid, multi_array_oid = (FIRST_OID + new_id(transaction) for _ in range(4))
+    single = range_type(name, oid, array_oid, subtype, (multi_name, multi_oid, multi_array_oid))
+    owner = current_role(tables.catalog).id
+    types = (UserType(each.name, each, owner=owner) for each in (single, multirange_of(single)))
+    put_schema(transaction, replace(schema, types=(*schema.types, *types)))
+    bounds = (Parameter("", subtype.oid),) * 2
+    for called, parameters, result in (
+        (name, bounds, oid),
+        (name, (*bounds, Parameter("", TEXT.oid)), oid),
+        (multi_name, (), multi_oid),
+        (multi_name, (Parameter("", array_oid, "v"),), multi_oid),
+    ):
+        routine = Routine(new_id(transaction), schema.name, called, "function", parameters, result)
+        put_object(transaction, replace(routine, language="internal", body=CONSTRUCTOR, volatility="i"))
+    return "CREATE TYPE"
+
+
+def _subtype(written: ast.TypeName) -> SqlType:
+    found = resolve_column_type(written).base
+    if not is_comparable(found):
+        raise UndefinedObjectError(f'data type {found} has no default operator class for access method "btree"')
+    if found not in STORED_TYPES or domain_named(written):
+        raise FeatureNotSupportedError(
+            "ranges of arrays and of user-defined types are not supported", position=written.position
+        )
+    return found
