@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
+from mynode.base.limits import WORK_BYTES
 from mynode.base.sql_errors import (
     DivisionByZeroError,
     DuplicateTableError,
@@ -19,7 +20,9 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
 from mynode.relation.schema import Index
 from mynode.session.effects import Emit, Propose
+from mynode.sql.execution.work_memory import allowance
 from tests.support.examples import seeds
+from tests.support.spilling import spilling
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 ROWS = 100
@@ -101,6 +104,22 @@ def test_it_is_built_in_batches(database: SessionDatabase) -> None:
     plan = session.execute("EXPLAIN (COSTS OFF) SELECT * FROM t WHERE a = 3")
     assert plan[0] == ("Index Scan using i on t",)
     assert len(session.execute("SELECT * FROM t WHERE a = 3")) == len(range(3, ROWS, 7))
+
+
+@pytest.mark.parametrize("is_disturbed", [False, True])
+def test_with_temporary_files_only_a_concurrent_write_causes_batches(
+    database: SessionDatabase, is_disturbed: bool
+) -> None:
+    with spilling(WORK_BYTES):
+        database.registry.allowance = allowance()
+        statement = Statement(database, database.session(), "CREATE INDEX i ON t (a)")
+        assert statement.propose() is not None
+        if is_disturbed:
+            database.session().execute("INSERT INTO t VALUES (-1, 3, 0)")
+        statement.finish()
+    assert statement.tag == "CREATE INDEX"
+    assert (database.proposals >= ROWS // BATCH) == is_disturbed
+    assert check_indexes(database.machine.view()) == []
 
 
 def test_entries_are_written_in_the_order_of_the_index(database: SessionDatabase) -> None:
