@@ -413,6 +413,10 @@ class FeatureNotSupportedError(SqlError):
     sqlstate = "0A000"
 
 
+class SetReturningError(FeatureNotSupportedError):
+    """A function that returns rows is called in a clause that needs one value."""
+
+
 class ProgramLimitExceededError(SqlError):
     """A statement, row, key or result exceeds a limit of `mynode.base.limits`."""
 

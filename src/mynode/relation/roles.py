@@ -125,9 +125,17 @@ class Role:
     bypasses_policies: bool = False
 
 
+READ_ALL_SETTINGS, READ_ALL_STATS, SIGNAL_BACKEND, READ_ALL_DATA, WRITE_ALL_DATA = 3_374, 3_375, 4_200, 6_181, 6_182
+"""The ids of PostgreSQL's predefined roles."""
 ALWAYS: Final = (
     Role(SUPERUSER_ID, SUPERUSER, can_login=True, is_superuser=True, creates_roles=True, creates_databases=True),
     Role(11, OPERATOR),
+    Role(3_373, "pg_monitor", member_of=(Membership(READ_ALL_SETTINGS), Membership(READ_ALL_STATS))),
+    Role(READ_ALL_SETTINGS, "pg_read_all_settings"),
+    Role(READ_ALL_STATS, "pg_read_all_stats"),
+    Role(SIGNAL_BACKEND, "pg_signal_backend"),
+    Role(READ_ALL_DATA, "pg_read_all_data"),
+    Role(WRITE_ALL_DATA, "pg_write_all_data"),
 )
 """The roles that exist without a record."""
 Roles = Mapping[str, Role]

@@ -17,13 +17,21 @@ from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_STORED_RESULT_BYTES
-from mynode.base.sql_errors import ReadOnlyTransactionError, SqlError
+from mynode.base.sql_errors import (
+    ActiveTransactionError,
+    FeatureNotSupportedError,
+    InvalidParameterValueError,
+    ReadOnlyTransactionError,
+    SqlError,
+)
 from mynode.machine.outcomes import Committed, Refused
+from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME, read_catalog
 from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
+from mynode.relation.keys import CATALOG_END
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
 from mynode.session.api import (
@@ -37,7 +45,7 @@ from mynode.session.api import (
     TransactionStatus,
     check_columns,
 )
-from mynode.session.as_of import view_again
+from mynode.session.as_of import view_again, view_as_of
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.data import SessionData
 from mynode.session.databases import change_databases
@@ -50,7 +58,7 @@ from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.late import policies
-from mynode.sql.binding.privileges import hide_unreadable_rows
+from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
@@ -58,11 +66,13 @@ from mynode.sql.execution.work_memory import allowance
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.values.sizes import has_long_value
+from mynode.values.text import shortened
 from mynode.values.types import SqlType, python_types
 
 T = TypeVar("T")
 
 _LEVELS: Final = {level.value: level for level in Level}
+_VERSION_DIGITS: Final = 20
 _IDLE: Final = TransactionStatus.IDLE
 _STRONGEST: Final = Level.SERIALIZABLE
 
@@ -145,6 +155,28 @@ class Runner:
                 block.see(view)
         block.has_snapshot |= takes_snapshot
         return coordinator
+
+    def import_snapshot(self, block: TransactionBlock, name: str) -> Steps[None]:
+        """SET TRANSACTION SNAPSHOT: begin on the version that `pg_export_snapshot` has named, as `pg_dump --jobs` does.
+
+        If the catalog has changed since, the role may have lost privileges. Only a superuser can go on then.
+        """
+        if block.coordinator is not None:
+            raise ActiveTransactionError("SET TRANSACTION SNAPSHOT must be called before any query")
+        level = self.level_of(block.isolation)
+        if level is Level.READ_COMMITTED or not block.is_read_only:
+            raise FeatureNotSupportedError(
+                "a snapshot-importing transaction must be READ ONLY, and SERIALIZABLE or REPEATABLE READ"
+            )
+        if not (name.isascii() and name.isdecimal() and len(name) < _VERSION_DIGITS):
+            raise InvalidParameterValueError(f'invalid snapshot identifier: "{shortened(name)}"')
+        newest = yield from open_view(OpenFreshView())
+        past = view_as_of(newest, ast.IntegerLiteral(int(name), 0), self.now())
+        is_superuser = current_role(self._engine.catalog(self.transaction(newest))).is_superuser
+        if not is_superuser and newest.newest_exceeds(CATALOG, CATALOG_END, past.version):
+            raise serialization_failure(level, "a change of the schema or of privileges since the snapshot")
+        block.open(self.coordinator(self.transaction(past, record_reads=False), level)).keeps_view = True
+        block.has_snapshot = True
 
     def level_of(self, isolation: str) -> Level:
         """The level that a transaction gets if it asks for this one."""

@@ -407,14 +407,22 @@ _FILE_SIZE: Final = Integer("kB", -1)
 _OF_APPLICATIONS: Final = Setting("", "Defined by the application.", any_text)
 
 _FACTS: Final = {
+    "autovacuum": "on",
     "block_size": str(PAGE_BYTES),
+    "data_checksums": "on",
     "fsync": "on",
+    "hot_standby": "off",
     "in_hot_standby": "off",
     "integer_datetimes": "on",
     "lc_collate": "C",
     "lc_ctype": "C.UTF-8",
     "max_connections": str(MAX_CONNECTIONS),
     "max_prepared_transactions": "0",
+    "max_replication_slots": "0",
+    "max_wal_senders": "0",
+    "max_worker_processes": "0",
+    "shared_preload_libraries": "",
+    "wal_level": "replica",
 }
 _PLAIN_LOCALE: Final = ("C", "POSIX", "C.UTF-8", "C.utf8", "")
 _FIXED: Final[Mapping[str, tuple[Reader, str, *tuple[str, ...]]]] = {
@@ -464,6 +472,13 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "parallel_tuple_cost": ("0.1", read_real),
     # PostgreSQL's log and its sockets.
     "log_min_duration_statement": ("-1", Integer("ms", -1)),
+    **{f"log_{name}": ("off", read_boolean) for name in ("duration", "lock_waits")},
+    **{f"log_min_{name}": ("warning", any_text) for name in ("error_statement", "messages")},
+    "log_error_verbosity": ("default", OneOf(("terse", "default", "verbose"))),
+    "log_temp_files": ("-1", Integer("kB", -1)),
+    **{f"track_{name}": ("on", read_boolean) for name in ("activities", "counts")},
+    "track_io_timing": ("off", read_boolean),
+    "tcp_user_timeout": ("0", Integer("ms", 0)),
     "log_statement": ("none", OneOf(("none", "ddl", "mod", "all"))),
     **{f"tcp_keepalives_{name}": ("0", Integer("s" * (name != "count"), 0)) for name in ("idle", "interval", "count")},
     "join_collapse_limit": ("8", Integer("", 1)),
@@ -484,6 +499,10 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "default_toast_compression": ("pglz", OneOf(("pglz", "lz4"))),
     "escape_string_warning": ("on", read_boolean),
     "lc_messages": ("C", any_text),
+    "gin_pending_list_limit": ("4MB", Integer("kB", 64)),
+    "temp_tablespaces": ("", any_text),
+    "vacuum_cost_delay": ("0", any_text),
+    "vacuum_cost_limit": ("200", Integer("", 1, 10_000)),
     "xmlbinary": ("base64", OneOf(("base64", "hex"))),
     "xmloption": ("content", OneOf(("content", "document"))),
 }

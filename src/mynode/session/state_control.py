@@ -139,6 +139,8 @@ class StateControl:
         if isinstance(control, ast.SetTransaction):
             if not control.for_session and data.block is None:
                 return _in_vain(request, "SET TRANSACTION")
+            if control.snapshot is not None and data.block is not None:
+                yield from self._runner.import_snapshot(data.block, control.snapshot)
             prefix = "default_" if control.for_session else ""
             if control.isolation is not None:
                 data.set(prefix + ISOLATION, control.isolation, local=False, catalog=None)

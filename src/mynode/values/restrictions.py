@@ -59,7 +59,7 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
     if target.collation is not None:
         restrict, collate = restriction(uncollated(target), explicit=explicit), text_parser(target.base)
         return restrict and (
-            lambda value: value if restrict(value.text) is value.text else collate(restrict(value.text))
+            lambda value: value if restrict(value.text) is value.text else collate(str(restrict(value.text)))
         )
     if target.base is NUMERIC:
         return _numeric_restriction(*target.modifiers)

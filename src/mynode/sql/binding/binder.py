@@ -21,6 +21,7 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
     GroupingError,
+    SetReturningError,
     UndefinedFunctionError,
     WindowingError,
 )
@@ -616,7 +617,7 @@ class Binder:
                 f"{kind} function calls cannot contain set-returning function calls", position=position
             )
         if self.aggregates_in not in (None, "GROUP BY"):
-            raise FeatureNotSupportedError(
+            raise SetReturningError(
                 f"set-returning functions are not allowed in {self.aggregates_in}", position=position
             )
         return self._results.column_of_rows(Call(as_records(call.function), call.arguments), position)

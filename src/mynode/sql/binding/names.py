@@ -48,7 +48,11 @@ from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.other_databases import hint_for_type
 from mynode.values.types import (
     EXTENSION_TYPES,
+    INTEGER,
+    NAME,
+    TEXT,
     TYPE_NAMES,
+    VARCHAR,
     SqlType,
     array_of,
     is_stored,
@@ -61,6 +65,14 @@ VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
 
 
+_STAND_INS: Final = {
+    "aclitem": TEXT,
+    "sql_identifier": NAME,
+    "character_data": VARCHAR,
+    "yes_or_no": VARCHAR,
+    "cardinal_number": INTEGER,
+}
+"""The types that system tables have instead of PostgreSQL's, for queries that cast to those."""
 _TYPES: Final[ContextVar[Catalog]] = ContextVar("catalog with the types of the statement")
 _TYPES_OF_TABLE: Final[ContextVar[list[UserType]]] = ContextVar("see types_of")
 
@@ -481,6 +493,7 @@ def resolve_type(name: ast.TypeName) -> SqlType:
         if found is None:
             own = _user_type(name)
             found = (extension_type(name) or _row_type(name)) if own is None else own.type
+        found = found or (None if name.schema else _STAND_INS.get(name.name))
         if found is not None and name.is_array:
             found = array_of(found)
     except SqlError as error:

@@ -19,14 +19,18 @@ from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
     DEFINER,
+    DELETE,
     EVERYBODY,
     FIRST_IDENTITY,
     INSERT,
     OPERATOR,
     OWNERSHIP,
+    READ_ALL_DATA,
     SELECT,
     SUPERUSER,
+    UPDATE,
     USAGE,
+    WRITE_ALL_DATA,
     Grant,
     Identity,
     Role,
@@ -41,6 +45,12 @@ from mynode.sql.syntax import ast
 
 Object: TypeAlias = Table | View | Sequence | Schema | Database | Routine
 _CURRENT: Final = frozenset({"current_user", "current_role"})
+_FOR_ALL_DATA: Final[abc.Mapping[tuple[type, str], tuple[int, ...]]] = {
+    (Schema, USAGE): (READ_ALL_DATA, WRITE_ALL_DATA),
+    **{(kind, SELECT): (READ_ALL_DATA,) for kind in (Table, View, Sequence)},
+    **{(kind, each): (WRITE_ALL_DATA,) for kind in (Table, View, Sequence) for each in (INSERT, UPDATE, DELETE)},
+}
+"""The predefined roles that have a privilege on all objects of a kind."""
 KINDS: Final = {
     Table: "table",
     View: "view",
@@ -203,7 +213,9 @@ def has_privilege(
 ) -> bool:
     """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
     grants = () if isinstance(on, UserType) else on.grants
-    return is_granted(catalog, role, on.owner, grants, privilege, may_pass_on=may_pass_on)
+    if is_granted(catalog, role, on.owner, grants, privilege, may_pass_on=may_pass_on):
+        return True
+    return not may_pass_on and not _reached(catalog, role).isdisjoint(_FOR_ALL_DATA.get((type(on), privilege), ()))
 
 
 def is_granted(

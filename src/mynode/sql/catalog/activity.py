@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID
-from mynode.sql.functions.backends import BackendContext, may_inspect
+from mynode.sql.functions.backends import BackendContext, address_of, may_inspect
 from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList, LockType
-from mynode.values.text import parse_text
-from mynode.values.types import INET, Row, Value
+from mynode.values.types import Row
 
 _HIDDEN: Final = ("<insufficient privilege>", *[None] * 9)
 _PG_DATABASE: Final = 1_262
@@ -35,7 +32,7 @@ def _activity(context: BackendContext) -> Iterator[Row]:
         wait = (row.wait_event_type or None, row.wait_event or None)
         if waits is not None and row.wait_event_type == "Lock":
             wait = events.get(row.pid, ("IPC", "LockGrant"))
-        details = (row.query, _address(row.client_addr), *times, *wait, row.state, "client backend")
+        details = (row.query, address_of(row.client_addr), *times, *wait, row.state, "client backend")
         yield (*names, row.application_name, *(details if may_inspect(catalog, row.usename) else _HIDDEN))
 
 
@@ -78,9 +75,3 @@ def _oid(catalog: Catalog, database: str) -> int:
 
 def _time(microseconds: int | None) -> datetime | None:
     return None if microseconds is None else datetime(1970, 1, 1, tzinfo=UTC) + timedelta(microseconds=microseconds)
-
-
-def _address(host: str) -> Value:
-    with suppress(SqlError):  # The client is not on a network, or its address is not known.
-        return parse_text(host, INET)
-    return None

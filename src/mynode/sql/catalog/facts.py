@@ -30,7 +30,7 @@ from mynode.sql.catalog.definitions import (
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
 from mynode.sql.catalog.privilege_functions import has_any_privilege
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
-from mynode.sql.catalog.tables import system_rows_with
+from mynode.sql.catalog.tables import system_rows, system_rows_with
 from mynode.sql.catalog.types import PSEUDO_TYPES, format_type
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
@@ -303,6 +303,12 @@ class CatalogFacts:
             return None
         parts = [token.value for token in tokenize(name) if token.symbol == IDENTIFIER or token.symbol.isupper()]
         return self._objects.relation(parts[-2] if len(parts) > 1 else None, parts[-1]) if parts else None
+
+    def system_rows(self, table: str, columns: str, oid: int | None = None) -> list[Row]:
+        name = f"{PG_CATALOG}.{table}"
+        ordinals = list(map([each.name for each in system_tables()[name].columns].index, columns.split()))
+        rows = system_rows(name, self._objects) if oid is None else system_rows_with(name, 0, oid, self._objects)
+        return [tuple(row[ordinal] for ordinal in ordinals) for row in rows]
 
     def comment(self, oid: int, catalog: str | None, part: int) -> str | None:
         if catalog == "pg_largeobject" and self._objects.catalog.internal_tables:

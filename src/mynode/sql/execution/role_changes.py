@@ -103,6 +103,8 @@ class _RoleChange:
 
     def alter(self, statement: ast.AlterRole) -> Completion:
         role = self._named(statement.name)
+        if role.name.startswith("pg_"):
+            raise ReservedNameError(f'role name "{role.name}" is reserved', position=statement.position)
         options = dict(statement.options)
         is_own_password = role.id == self.me.id and options.keys() == {"password"}
         if not is_own_password:

@@ -127,7 +127,11 @@ def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, 
             yield f"{table.kind} {shown(table.key)}", f"DROP MATERIALIZED VIEW IF EXISTS {shown(table.key, ())} CASCADE"
             continue
         for index in table.indexes:
-            if index.method != "btree" and needed in _class_owners(table, index):
+            if (
+                index.method != "btree"
+                and isinstance(dropped, Extension)
+                and dropped.name in _class_owners(table, index)
+            ):
                 name = quoted(index.name)
                 owner = f"ALTER TABLE {shown(table.key, ())} DROP CONSTRAINT IF EXISTS {name}"
                 yield (
@@ -187,7 +191,7 @@ def replace_objects(changed: Mapping[int, Added | None], context: ExecutionConte
         for old in _search_objects(before)
         if old.id in new and name_of(old) != name_of(new[old.id])
     }
-    new |= {each.id: each for each in (*after.extensions, *after.collations)}
+    new |= {each.id: each for each in after.extensions} | {each.id: each for each in after.collations}
     moved = {
         (old.schema, old.name): f"{quoted(now.schema)}.{quoted(now.name)}"
         for old in before.collations

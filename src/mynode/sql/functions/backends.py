@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from typing import Annotated, Any, Final, Protocol, TypeAlias
@@ -12,16 +13,17 @@ from msgspec import Meta
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_TIME_MS, MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.base.pausing import wait_for
-from mynode.base.sql_errors import InsufficientPrivilegeError, NumericOutOfRangeError
+from mynode.base.sql_errors import InsufficientPrivilegeError, NumericOutOfRangeError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import OPERATOR, identity, reached
+from mynode.relation.roles import OPERATOR, READ_ALL_STATS, SIGNAL_BACKEND, identity, reached
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList
 from mynode.sql.functions.series import returning
 from mynode.sql.functions.sleeping import Sleep
 from mynode.values.arrays import Array, elements
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, TEXT, VOID, array_of
+from mynode.values.text import parse_text
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INET, INTEGER, TEXT, TIMESTAMPTZ, VOID, Value, array_of
 
 _Time: TypeAlias = Annotated[int, Meta(ge=0, le=1000 * MAX_TIME_MS)]
 """Microseconds since 1970."""
@@ -107,18 +109,22 @@ class BackendContext(Protocol):
         """The catalog."""
 
 
-def may_inspect(catalog: Catalog, user: str) -> bool:
-    """Whether the current role may see the statements of this user's sessions."""
+def may_inspect(catalog: Catalog, user: str, predefined: int = READ_ALL_STATS) -> bool:
+    """Whether the current role may see the statements of this user's sessions, or has the `predefined` role."""
     who, roles = identity(), catalog.roles
     role = roles.get(who.role)
     if role is None or user == who.login:
         return user == who.login
     has = reached(roles, role)
-    return role.is_superuser or any(name in roles and roles[name].id in has for name in (OPERATOR, user))
+    return (
+        role.is_superuser
+        or predefined in has
+        or any(name in roles and roles[name].id in has for name in (OPERATOR, user))
+    )
 
 
 def _check_may_signal(catalog: Catalog, user: str, *, terminates: bool) -> None:
-    """As in PostgreSQL, but operators stand for `pg_signal_backend`, and may also cancel a superuser's statement."""
+    """As in PostgreSQL. Operators count as `pg_signal_backend`, and may also cancel a superuser's statement."""
     roles, who = catalog.roles, identity()
     role, target = roles.get(who.role), roles.get(user)
     what = "whose process is being terminated" if terminates else "whose query is being canceled"
@@ -126,7 +132,7 @@ def _check_may_signal(catalog: Catalog, user: str, *, terminates: bool) -> None:
         if terminates or role is None or roles[OPERATOR].id not in reached(roles, role):
             what = "terminate superuser process" if terminates else "cancel superuser query"
             raise InsufficientPrivilegeError(f"must be a superuser to {what}")
-    elif not may_inspect(catalog, user):
+    elif not may_inspect(catalog, user, SIGNAL_BACKEND):
         raise InsufficientPrivilegeError(f"must be a member of the role {what} or member of {OPERATOR}")
 
 
@@ -158,6 +164,18 @@ def _is_blocked(context: BackendContext, pid: int, by: Array) -> bool:
     return not set(_blocking_pids(context, pid)).isdisjoint(elements(by))
 
 
+def _own(field: str, context: BackendContext) -> str:
+    backend = context.backend()
+    return next((str(getattr(row, field)) for row in backend.rows(backend.pid, context.present())), "")
+
+
+def address_of(host: str) -> Value:
+    """The INET of a client; None if it is not on a network, or its address is not known."""
+    with suppress(SqlError):
+        return parse_text(host, INET)
+    return None
+
+
 def notify(context: BackendContext, channel: str | None, payload: str | None) -> str:
     """NOTIFY and `pg_notify`."""
     context.backend().notify(context.writer or context.transaction, channel or "", payload or "")
@@ -176,6 +194,24 @@ def _channels(context: BackendContext) -> Iterator[str]:
 
 _VOLATILE: Final = partial(Function, takes_context=True, volatile=True)
 BACKENDS: Final = (
+    Function("current_query", (), TEXT, partial(_own, "query"), takes_context=True, volatile=True),
+    Function(
+        "inet_client_addr",
+        (),
+        INET,
+        lambda context: address_of(_own("client_addr", context)),
+        takes_context=True,
+        nullable=True,
+    ),
+    *(
+        Function(name, (), type_, lambda: None, nullable=True)  # as on a primary that is reached by a Unix socket
+        for name, type_ in (
+            ("inet_client_port", INTEGER),
+            ("inet_server_addr", INET),
+            ("inet_server_port", INTEGER),
+            ("pg_last_xact_replay_timestamp", TIMESTAMPTZ),
+        )
+    ),
     Function("pg_backend_pid", (), INTEGER, lambda context: context.backend().pid, takes_context=True),
     _VOLATILE("pg_cancel_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=False)),
     _VOLATILE("pg_terminate_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=True)),

@@ -115,6 +115,12 @@ class CatalogFacts(Protocol):
     def sequence(self, oid: int, privileges: str) -> Sequence | None:
         """The sequence. The role needs one of the privileges on it."""
 
+    def system_rows(self, table: str, columns: str, oid: int | None = None) -> list[Row]:
+        """Some columns, separated by spaces, of a table in `pg_catalog`. `oid` is in its first column."""
+
+    def row_count(self, oid: int) -> int | None:
+        """The estimated number of rows of a table."""
+
     def role_name(self, oid: int) -> str:
         """The name of a role."""
 

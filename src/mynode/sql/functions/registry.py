@@ -48,10 +48,12 @@ from mynode.sql.functions.dates import DATES
 from mynode.sql.functions.encodings import ENCODINGS
 from mynode.sql.functions.formatting import FORMATTING
 from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.hashes import HASHES
 from mynode.sql.functions.identifiers import IDENTIFIERS
 from mynode.sql.functions.inet import INET_FUNCTIONS
 from mynode.sql.functions.interval_templates import INTERVAL_TEMPLATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES, INTERVALS
+from mynode.sql.functions.introspection import INTROSPECTION
 from mynode.sql.functions.json_changes import JSON_CHANGES
 from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
@@ -145,6 +147,8 @@ FUNCTIONS: Final = (
     *SLEEPING,
     *BACKENDS,
     *ADVISORY_LOCKS,
+    *HASHES,
+    *INTROSPECTION,
     *LARGE_OBJECTS.values(),
     *JSON_VALUES,
     *JSON_READING,

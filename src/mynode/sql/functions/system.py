@@ -17,6 +17,7 @@ from mynode.base.sql_errors import (
     UndefinedSettingError,
 )
 from mynode.base.versions import SERVER_VERSION
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.roles import OPERATOR, identity
 from mynode.sql.functions.backends import SessionBackend
@@ -98,6 +99,7 @@ class _Context(CatalogContext, Protocol):
     clock: Callable[[], datetime] | None
     kept: dict[object, Any]
     routines: Any
+    transaction: Transaction
 
     def catalog(self) -> Catalog: ...
 
@@ -141,6 +143,11 @@ def _transaction_id(context: _Context) -> int:
     """The transaction's start in microseconds, followed by the last bits of its session's process id."""
     started = (context.now - _IDS_SINCE) // timedelta(microseconds=1)
     return started << _SESSION_BITS | settings_of(context).backend.pid % (1 << _SESSION_BITS)
+
+
+def _export_snapshot(context: _Context) -> str:
+    """The name of a snapshot is its version, so that every node knows it."""
+    return str(context.transaction.view.version)
 
 
 def _time_of_day(context: _Context) -> str:
@@ -218,6 +225,7 @@ SYSTEM: Final = (
         volatile=True,
     ),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
+    Function("pg_export_snapshot", (), TEXT, _export_snapshot, takes_context=True, volatile=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("pg_trigger_depth", (), INTEGER, _trigger_depth, takes_context=True),
     *(

@@ -1,6 +1,5 @@
 """The hash of a partition key. It has PostgreSQL's values, because a dump loads rows straight into each partition.
 
-The function is Bob Jenkins's lookup3 with a 64-bit seed and result, as on little-endian machines.
 Values of enumerated types differ: PostgreSQL hashes their oids, which change with every restore.
 """
 
@@ -11,22 +10,23 @@ import uuid
 from collections.abc import Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from functools import partial
 from typing import Final
 
-from mynode.base.pausing import with_pauses
 from mynode.values.arrays import elements
 from mynode.values.datetimes import microseconds_of, since_midnight
 from mynode.values.infinite_times import Infinite, extreme
 from mynode.values.intervals import Interval
 from mynode.values.key_codec import encode_value
+from mynode.values.lookup3 import hash_bytes, hash_integer
 from mynode.values.types import CHAR_BYTE, OID, Row, SqlType, Value
 
 _SEED: Final = 0x7A5B22367996DCFD
-_32: Final = 2**32 - 1
 _64: Final = 2**64 - 1
-_BLOCK: Final = struct.Struct("<III")
 _EPOCH: Final = datetime(2000, 1, 1)
 _NAN: Final = struct.pack("<Q", 0x7FF8000000000000)
+_of_bytes: Final = partial(hash_bytes, seed=_SEED)
+_of_integer: Final = partial(hash_integer, seed=_SEED)
 
 
 def hash_of_key(key: Row, types: Sequence[SqlType]) -> int:
@@ -70,12 +70,6 @@ def _hash(value: Value, type_: SqlType) -> int:
     return _of_bytes(encode_value(value))
 
 
-def _of_integer(number: int) -> int:
-    """The upper half is folded in so that equal numbers of all widths have the same hash."""
-    upper = number >> 32 if number >= 0 else ~(number >> 32)
-    return _of_bytes(((number ^ upper) & _32).to_bytes(4, "little"))
-
-
 def _of_numeric(number: Decimal) -> int:
     """The digits in base 10,000 without zeros at either end, and the weight of the first. The sign does not count."""
     _, digits, exponent = number.as_tuple()
@@ -90,27 +84,3 @@ def _of_numeric(number: Decimal) -> int:
     while not groups[-1]:
         groups.pop()
     return _of_bytes(struct.pack(f"<{len(groups)}H", *groups)) ^ (weight & _64)
-
-
-def _of_bytes(data: bytes) -> int:
-    start = (0x9E3779B9 + len(data) + 3_923_095) & _32
-    a, b, c = _mixed(start + (_SEED >> 32), start + (_SEED & _32), start)
-    whole = len(data) - len(data) % _BLOCK.size
-    for x, y, z in with_pauses(_BLOCK.iter_unpack(data[:whole])):
-        a, b, c = _mixed(a + x, b + y, c + z)
-    x, y, z = _BLOCK.unpack(data[whole:].ljust(_BLOCK.size, b"\0"))
-    a, b, c = (a + x) & _32, (b + y) & _32, (c + (z << 8)) & _32
-    for bits in (14, 11, 25, 16, 4, 14, 24):
-        a, b, c = b, ((c ^ b) - _rotated(b, bits)) & _32, a
-    return int(a << 32 | b)
-
-
-def _mixed(a: int, b: int, c: int) -> tuple[int, int, int]:
-    a, b, c = a & _32, b & _32, c & _32
-    for bits in (4, 6, 8, 16, 19, 4):
-        a, b, c = b, (c + b) & _32, ((a - c) & _32) ^ _rotated(c, bits)
-    return a, b, c
-
-
-def _rotated(word: int, bits: int) -> int:
-    return (word << bits | word >> 32 - bits) & _32

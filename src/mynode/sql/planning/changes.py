@@ -18,6 +18,7 @@ from mynode.base.sql_errors import (
     DuplicateColumnError,
     FeatureNotSupportedError,
     GeneratedAlwaysError,
+    SetReturningError,
     SqlSyntaxError,
     UndefinedColumnError,
     WrongObjectTypeError,
@@ -178,6 +179,13 @@ class ChangePlanner:
             for ordinal, column in enumerate(table.columns)
             if column.identity not in (None, Identity.SERIAL) and statement.overriding is ast.Overriding.USER_VALUE
         }
+        if isinstance(source, ast.Values):
+            try:
+                return self._given_rows(table, columns, statement, source, targets, ignored)
+            except SetReturningError:
+                if (query := _as_select(source)) is None:
+                    raise
+                source = query
         if isinstance(source, ast.Query | ast.ConstantRows):
             source_plan, found = self._source_of_insert(source, [table.columns[target] for target in targets])
             _check_width(len(source_plan.columns), targets, statement)
@@ -193,6 +201,17 @@ class ChangePlanner:
                 for ordinal, column in enumerate(table.columns)
             )
             return plan.Project(source_plan, full, columns)
+        return self._given_rows(table, columns, statement, source, targets, ignored)
+
+    def _given_rows(
+        self,
+        table: Table,
+        columns: tuple[PlanColumn, ...],
+        statement: ast.Insert,
+        source: ast.Values,
+        targets: Sequence[int],
+        ignored: Container[int],
+    ) -> plan.QueryNode:
         rows_given: list[dict[int, ast.Expression | ast.Default]] = []
         for values in source.rows:
             pause_if_due()
@@ -519,6 +538,15 @@ def _always(column: Column) -> str:
     if column.generated is not None:
         return f'Column "{column.name}" is a generated column.'
     return f'Column "{column.name}" is an identity column defined as GENERATED ALWAYS.'
+
+
+def _as_select(values: ast.Values) -> ast.Query | None:
+    """A single row as a query without FROM. Like that query, it may call functions that return rows."""
+    nodes = [node for node in values.rows[0] if not isinstance(node, ast.Default)]
+    if len(values.rows) > 1 or len(nodes) < len(values.rows[0]):
+        return None
+    items = tuple(ast.SelectExpression(node, None, node.position) for node in nodes)
+    return ast.Query(ast.Select(items, (), None, (), None, False, values.position), (), None, None, (), values.position)
 
 
 def _check_width(given: int, targets: Sequence[int], statement: ast.Insert) -> None:

@@ -48,6 +48,7 @@ from mynode.sql.routines.data_types import (
     ANY_RANGES,
     POLYMORPHIC,
     PSEUDO_TYPES,
+    REFCURSOR,
     TRIGGER,
     DataType,
     referenced_type,
@@ -216,7 +217,9 @@ def _add_candidate(candidates: dict[Function, Choice], choice: Choice) -> None:
 
 def _vagueness(choice: Choice) -> tuple[int, bool]:
     types = zip(choice.routine.parameters, choice.types, strict=True)
-    return sum(each.type in POLYMORPHIC or type_.domain is not None for each, type_ in types), choice.gathers
+    return sum(
+        each.type in (*POLYMORPHIC, REFCURSOR) or type_.domain is not None for each, type_ in types
+    ), choice.gathers
 
 
 def _call_text(node: ast.FunctionCall, given: Sequence[SqlType]) -> str:

@@ -176,12 +176,17 @@ class SetVariable(Located):
 
 
 class SetTransaction(Located):
-    """`SET TRANSACTION modes`, or `SET SESSION CHARACTERISTICS AS TRANSACTION modes`. The modes are as in `Begin`."""
+    """`SET TRANSACTION modes`, or `SET SESSION CHARACTERISTICS AS TRANSACTION modes`. The modes are as in `Begin`.
+
+    Attributes:
+        snapshot: the name in `SET TRANSACTION SNAPSHOT name`.
+    """
 
     is_read_only: bool | None
     isolation: str | None
     for_session: bool
     position: int
+    snapshot: str | None = None
 
 
 class AlterSystem(Located):

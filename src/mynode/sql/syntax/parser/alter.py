@@ -129,6 +129,14 @@ def _parse_alter_other(
         return ast.AlterRelation(kind.lower(), name, if_exists, _parse_relation_action(cursor, kind), position)
     if kind == "DATABASE" and cursor.symbol in ("SET", "RESET") and name.schema is None:
         return parse_defaults(cursor, kind, None, ast.Identifier(name.name, name.position), position)
+    if kind == "INDEX" and cursor.accept("ALTER"):
+        cursor.accept("COLUMN")
+        cursor.expect(INTEGER)
+        cursor.expect("SET")
+        cursor.expect_word("STATISTICS")
+        cursor.accept("-")
+        cursor.expect(INTEGER)
+        return ast.AlterRelation("index", name, if_exists, None, position)
     if kind == "INDEX" and cursor.token.value == "attach":
         return ast.AlterRelation(kind.lower(), name, if_exists, parse_attach(cursor, with_bound=False), position)
     if not at_owner(cursor):

@@ -92,8 +92,10 @@ def _parse_common_table(
     elif cursor.accept_words("NOT", "MATERIALIZED"):
         materialized = False
     cursor.expect("(")
+    start = cursor.token.position
+    inner = parse_with(cursor) if changes and cursor.symbol == "WITH" else ()
     if cursor.symbol in changes:
-        change = changes[cursor.symbol](cursor)
+        change = replace(changes[cursor.symbol](cursor), common_tables=inner)
         cursor.expect(")")
         return ast.CommonChange(name.value, columns, change, name.position, may_recur)
     if cursor.token.value == "merge":
@@ -102,7 +104,7 @@ def _parse_common_table(
         raise FeatureNotSupportedError(
             "WITH clause containing a data-modifying statement must be at the top level", position=name.position
         )
-    query = parse_query(cursor)
+    query = replace(parse_query(cursor, common_tables=inner), position=start) if inner else parse_query(cursor)
     cursor.expect(")")
     search = parse_search(cursor)
     cycle = parse_cycle(cursor)

@@ -79,8 +79,9 @@ def _parse_set_transaction(cursor: Cursor, position: int) -> ast.SetTransaction:
         cursor.advance()
         cursor.expect("AS")
     cursor.expect("TRANSACTION")
-    if cursor.token.value == "snapshot":
-        raise cursor.unsupported("SET TRANSACTION SNAPSHOT is")
+    if cursor.token.value == "snapshot" and not for_session:
+        cursor.advance()
+        return ast.SetTransaction(None, None, for_session, position, cursor.expect(STRING).value)
     is_read_only, isolation = parse_modes(cursor, needs_mode=True)
     return ast.SetTransaction(is_read_only, isolation, for_session, position)
 
