@@ -35,7 +35,7 @@ async def test_a_cluster_restarts_from_its_checkpoints(autojump_clock: MockClock
 
 
 async def test_what_is_in_memory_only_is_bounded(autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.actors.auxiliary.checkpointer.CHECKPOINT_BYTES", 1_000_000)
+    monkeypatch.setattr("mynode.base.limits.CHECKPOINT_BYTES", 1_000_000)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(1, seed=1, nursery=nursery)
         await cluster.start_all()

@@ -101,7 +101,7 @@ MAX_QUERY_BYTES: Final = 256 * MIB
 WORK_BYTES: Final = 64 * MIB
 """The setting `work_mem`: the approximate memory of one sort, hash table or list of rows, before it spills."""
 MAX_WORK_BYTES: Final = MAX_QUERY_BYTES * 3 // 4
-"""All of them together in one statement; at most a fifth of the node's `max_memory`."""
+"""All of them together in one statement; less on a small node, see `memory_shares`."""
 TEMPORARY_FILE_BYTES: Final = 32 * 1024 * MIB
 """The setting `temp_file_limit`: the temporary file of one statement."""
 KEPT_DIGESTS: Final = 1_000

@@ -55,6 +55,7 @@ from mynode.base.limits import (
 )
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import keyspace
+from mynode.mvcc.chunks import WriteChunk
 from mynode.mvcc.garbage import Collection
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.writeset import Write
@@ -192,7 +193,7 @@ class StageCommand(Frozen):
 
     staging: LogIndex
     number: int
-    writes: tuple[Write, ...]
+    writes: WriteChunk
 
 
 class FoldCommand(Frozen, tag=9):
@@ -258,8 +259,10 @@ def encode_command(command: Command) -> bytes:
             fields = [1, session, sequence, floor, *_transaction(command), result, *parts]
         case BatchCommand(requests=requests):
             fields = [2, *_transaction(command), requests]
-        case StageCommand(staging, number, writes):
-            fields = [8, staging, number, list(chain.from_iterable(writes))]
+        case StageCommand(staging, number, (keys, values)):
+            flat = values * 2
+            flat[::2], flat[1::2] = keys, values
+            fields = [8, staging, number, flat]
         case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand():
             fields = command
         case PartCommand(writes):
@@ -311,10 +314,10 @@ def decode_command(payload: bytes) -> Command:
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
         case _FlatStage():
-            writes = _writes(flat.writes)
-            if not all(keyspace.is_of_table(key) for key, _ in writes[:1] + writes[-1:]):
+            keys = _written_keys(flat.writes)
+            if not all(map(keyspace.is_of_table, keys[:1] + keys[-1:])):
                 raise ProtocolViolationError("only rows and index entries can be staged")
-            return StageCommand(flat.staging, flat.number, writes)
+            return StageCommand(flat.staging, flat.number, (keys, flat.writes[1::2]))
         case RetainCommand() | CollectCommand() | FoldCommand():
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
@@ -337,12 +340,16 @@ def _read_set(keys: list[bytes], ranges: list[bytes | None], present: list[bytes
 
 
 def _writes(flat: list[bytes | None]) -> tuple[Write, ...]:
+    return tuple(zip(_written_keys(flat), flat[1::2], strict=True))
+
+
+def _written_keys(flat: list[bytes | None]) -> list[bytes]:
     keys = _keys(flat)
     if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and all(map(lt, keys, keys[1:]))):
         raise ProtocolViolationError(
             "the command's keys are not in ascending order, or belong to the state machine itself"
         )
-    return tuple(zip(keys, flat[1::2], strict=True))
+    return keys
 
 
 def _keys(flat: list[bytes | None]) -> list[bytes]:

@@ -8,24 +8,20 @@ from __future__ import annotations
 
 from collections.abc import Generator, Sequence
 from itertools import compress
-from typing import Final
 
 import msgpack
 
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import invariant, unreachable
-from mynode.base.limits import FOLDED_BYTES, FOLDED_WRITES, KIB, STAGED_PART_BYTES, STAGED_PART_WRITES
+from mynode.base.limits import FOLDED_BYTES, FOLDED_WRITES, STAGED_PART_BYTES, STAGED_PART_WRITES
 from mynode.machine.commands import StageCommand, Staged
 from mynode.mvcc import keyspace
-from mynode.mvcc.chunks import divided, encode_chunk
+from mynode.mvcc.chunks import bytes_of, divided, encode_chunk
 from mynode.mvcc.garbage import NEVER_VISIBLE
 from mynode.mvcc.overlay import COUNT_BYTES, OverlaidTree, Overlay, overlays_of, published_key, staged_key
 from mynode.mvcc.past import Past
 from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
-
-_LEAF_BYTES: Final = 8 * KIB
-"""The memory of a changed leaf, without the bytes of its new records."""
 
 
 class Staging:
@@ -55,17 +51,17 @@ class Staging:
         if record is None:
             return False
         entries, last, tables = record
-        if not command.writes:
+        keys, values = command.writes
+        if not keys:
             editor.remove(staged_key(staging))
             self._past.write(editor, ((keyspace.GARBAGE + staged_key(staging), NEVER_VISIBLE),), index)
             return True
-        if command.number != entries or command.writes[0][0] < last:
+        if command.number != entries or keys[0] < last:
             return command.number < entries  # A copy of an earlier entry.
-        overlay, writes = Overlay(index, staging, ()), command.writes
-        if writes[0][0] == last:
-            editor.put(overlay.piece_key(last, entries), index, writes[0][1] or b"")
-            writes = writes[1:]
-        chunk = [key for key, _ in writes], [value for _, value in writes]
+        overlay, chunk = Overlay(index, staging, ()), command.writes
+        if keys[0] == last:
+            editor.put(overlay.piece_key(last, entries), index, values[0] or b"")
+            chunk = keys[1:], values[1:]
         for keys, values in divided(chunk, STAGED_PART_WRITES, STAGED_PART_BYTES):
             last = keys[-1]
             editor.put(overlay.bounds + last, index, len(keys).to_bytes(COUNT_BYTES) + keys[0])
@@ -87,7 +83,7 @@ class Staging:
 
     def fold(self, editor: TreeEditor) -> Generator[None, None, int]:
         """Move the next parts of the oldest overlay into the tree. Returns about how much memory the changes take."""
-        count = size_bytes = leaves = 0
+        count = size_bytes = taken_bytes = 0
         while self.overlays and count < FOLDED_WRITES and size_bytes < FOLDED_BYTES:
             overlay = self.overlays[0]
             first, last = overlay.first_part(editor, b"") or unreachable("an overlay has a part")
@@ -97,8 +93,8 @@ class Staging:
                 left = [_version(editor, key) < overlay.version for key in keys]
                 chunk = list(compress(keys, left)), list(compress(values, left))
             count += len(keys)
-            size_bytes += sum(map(len, keys)) + sum(map(len, filter(None, values)))
-            leaves += self._past.write_chunk(editor, chunk, overlay.version)
+            size_bytes += bytes_of(keys, values)
+            taken_bytes += self._past.write_chunk(editor, chunk, overlay.version)
             editor.remove(overlay.bounds + last)
             for key in (overlay.parts + last, *overlay.piece_keys(editor, last)):
                 editor.remove(key)
@@ -106,7 +102,7 @@ class Staging:
                 editor.remove(published_key(overlay.version))
                 self.overlays = self.overlays[1:]
             yield
-        return size_bytes + leaves * _LEAF_BYTES
+        return taken_bytes
 
     def fold_keys(self, editor: TreeEditor, writes: Sequence[Write]) -> None:
         """Fold the overlays' records of these keys, which a later entry is about to write."""

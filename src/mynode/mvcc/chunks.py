@@ -31,6 +31,11 @@ def decode_chunk(encoded: bytes) -> WriteChunk:
     return _DECODER.decode(encoded)
 
 
+def bytes_of(keys: Iterable[bytes], values: Iterable[bytes | None]) -> int:
+    """The length of all keys and values together."""
+    return sum(map(len, keys)) + sum(map(len, filter(None, values)))
+
+
 def within(chunk: Chunk[V], low: bytes, high: bytes | None) -> Chunk[V]:
     """The part with low <= key < high (None: to the end)."""
     keys, values = chunk
@@ -41,12 +46,12 @@ def within(chunk: Chunk[V], low: bytes, high: bytes | None) -> Chunk[V]:
 def divided(chunk: WriteChunk, most_writes: int, most_bytes: int) -> Iterator[WriteChunk]:
     """The chunk in pieces within these limits, none of which has keys of two tables. A longer write stands alone."""
     keys, values = chunk
+    ends = [0, *accumulate(map(add, map(len, keys), [len(value) if value else 0 for value in values]))]
     start = 0
     while start < len(keys):
         end = min(start + most_writes, len(keys))
         end = bisect_left(keys, after_prefix(keys[start][:TABLE_BYTES]), start, end)
-        lengths = map(add, map(len, keys[start:end]), [len(value) if value else 0 for value in values[start:end]])
-        end = start + max(1, bisect_right(list(accumulate(lengths)), most_bytes))
+        end = max(start + 1, bisect_right(ends, ends[start] + most_bytes, start, end + 1) - 1)
         yield keys[start:end], values[start:end]
         start = end
 
@@ -105,7 +110,7 @@ def gathered(chunks: Iterable[WriteChunk], writes: int, size_bytes: int) -> Iter
     for more_keys, more_values in chunks:
         keys += more_keys
         values += more_values
-        size += sum(map(len, more_keys)) + sum(map(len, filter(None, more_values)))
+        size += bytes_of(more_keys, more_values)
         if len(keys) >= writes or size >= size_bytes:
             yield keys, values
             keys, values, size = [], [], 0

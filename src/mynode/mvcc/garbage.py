@@ -36,7 +36,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.storage.nodes import HAS_TOMBSTONES, Leaf
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
-NOTES_END: Final = bytes((keyspace.GARBAGE[0] + 1,))
+NOTES_END: Final = keyspace.after_prefix(keyspace.GARBAGE)
 NEVER_VISIBLE: Final = b"\x01"
 """The value of a note about keys that no committed version has seen. They need not wait for the watermark."""
 KeyRange: TypeAlias = tuple[bytes, bytes]
@@ -106,10 +106,9 @@ def _dead_end(tree: TreeReader, low: bytes, watermark: Version) -> bytes | None:
     if low == keyspace.HISTORY:
         return history_key(watermark + 1)
     version, value = tree.get(keyspace.GARBAGE + low) or (0, None)
-    stem = low.rstrip(b"\xff")
-    if value is None or not stem:
+    if value is None or not low.rstrip(b"\xff"):
         return None
-    end = stem[:-1] + bytes((stem[-1] + 1,))
+    end = keyspace.after_prefix(low)
     if value != NEVER_VISIBLE and (version > watermark or tree.newest_exceeds(low, end, watermark)):
         return None
     return end

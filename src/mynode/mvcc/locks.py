@@ -16,6 +16,7 @@ from msgspec import Struct
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_ROW_LOCKS
+from mynode.base.pausing import with_pauses
 from mynode.mvcc.keyspace import COUNTERS, ROWS, TABLE_BYTES, crowded, table_of
 from mynode.mvcc.recheck import Recheck
 from mynode.mvcc.view import ReadView
@@ -172,10 +173,11 @@ class LockNotes(Struct):
     def _escalate(self) -> None:
         """Move the rows of the tables that have the most to `whole`. Those with NOWAIT must be asked for by name."""
         wanted, whole = self.wanted, self.whole
-        rows = [key for key, modes in wanted.items() if modes < ACCESS_SHARE and ROWS <= key < COUNTERS]
-        counts = Counter([key[:TABLE_BYTES] for key in rows])
+        rows = [key for key, modes in with_pauses(wanted.items()) if modes < ACCESS_SHARE and ROWS <= key < COUNTERS]
+        counts = Counter([key[:TABLE_BYTES] for key in with_pauses(rows)])
         prefixes = crowded(counts, MAX_ROW_LOCKS // 16) | {key for key in counts if table_of(key) in whole}
-        for prefix, modes in {(key[:TABLE_BYTES], wanted.pop(key)) for key in rows if key[:TABLE_BYTES] in prefixes}:
+        moved = (key for key in with_pauses(rows) if key[:TABLE_BYTES] in prefixes)
+        for prefix, modes in {(key[:TABLE_BYTES], wanted.pop(key)) for key in moved}:
             self.need_whole(table_of(prefix), modes)
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 

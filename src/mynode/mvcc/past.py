@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Sequence
-from itertools import repeat
-from operator import itemgetter
+from itertools import compress, repeat
+from operator import itemgetter, not_
 
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import invariant
@@ -16,7 +16,7 @@ from mynode.mvcc.retention import Retention, put_retention, retention_of
 from mynode.mvcc.trickle import HISTORY_RECORDS, Trickle
 from mynode.mvcc.writeset import Write
 from mynode.storage.nodes import LONG_VALUE_BYTES
-from mynode.storage.tree import MIN_FILL, Tree, TreeEditor
+from mynode.storage.tree import Tree, TreeEditor
 
 
 class Past:
@@ -55,14 +55,18 @@ class Past:
             self._tombstones += sum([value is None and key >= keyspace.ROWS for key, value in writes])
 
     def write_chunk(self, editor: TreeEditor, chunk: WriteChunk, version: Version) -> int:
-        """Like `write`, but much faster for many rows or index entries. Returns about how many leaves have changed."""
+        """Like `write`, but much faster for many rows or index entries. Returns about how much memory that took."""
         keys, values = chunk
+        singly: list[Write] = []
         if self._trickle is not None or max(map(len, filter(None, values)), default=0) > LONG_VALUE_BYTES:
-            self.write(editor, list(zip(keys, values, strict=True)), version)
-            return len(keys) // MIN_FILL
-        replaced, records, leaves = editor.merge(keys, list(zip(repeat(version), values)), self._keep)
+            is_short = [self._trickle is None and len(value or b"") <= LONG_VALUE_BYTES for value in values]
+            singly = list(compress(zip(keys, values, strict=True), map(not_, is_short)))
+            keys, values = list(compress(keys, is_short)), list(compress(values, is_short))
+            self.write(editor, singly, version)
+        replaced, records, size_bytes = editor.merge(keys, list(zip(repeat(version), values)), self._keep)
         self._tombstones += values.count(None) - list(map(itemgetter(1), records)).count(None)
-        return leaves + editor.merge(list(map(history_key(version).__add__, replaced)), records, self._keep)[2]
+        size_bytes += editor.merge(list(map(history_key(version).__add__, replaced)), records, self._keep)[2]
+        return size_bytes + sum([len(value or b"") + LONG_VALUE_BYTES for _, value in singly])
 
     def _keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
         if (record := editor.get(key, False)) is not None:

@@ -147,7 +147,7 @@ class Spill:
     def _blocks(self, chunks: Iterable[WriteChunk]) -> Iterator[_Block]:
         file = self._file
         file.free_unused()
-        for chunk in gathered(chunks, 16 * _BLOCK_WRITES, 16 * _BLOCK_BYTES):
+        for chunk in gathered(chunks, 8 * _BLOCK_WRITES, 8 * _BLOCK_BYTES):
             for piece in divided(chunk, _BLOCK_WRITES, _BLOCK_BYTES):
                 pause_if_due()
                 yield _Block(file, file.blocks.write(encode_chunk(piece)), piece[0])

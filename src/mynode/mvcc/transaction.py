@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence, Set
-from itertools import islice
 from typing import Any, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -14,6 +13,8 @@ from mynode.mvcc.locks import FOR_KEY_SHARE, LockNotes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
+from mynode.storage.nodes import MAX_PART_BYTES
+from mynode.storage.tree import MIN_FILL
 
 Item: TypeAlias = tuple[bytes, bytes]
 """A key and its value."""
@@ -166,10 +167,8 @@ class Transaction:
 
         The answer is also False if the transaction has deleted one of them.
         """
-        writes, view = self.writes, self.view
-        if len(set(keys)) < len(keys) or not writes.values.keys().isdisjoint(keys):
-            return False
-        if writes.spill is not None and writes.spill.has_any(keys):
+        view = self.view
+        if len(set(keys)) < len(keys) or self.writes.has_any(keys):
             return False
         if self.record_reads:
             self._reads.add_keys(keys)
@@ -292,12 +291,17 @@ class Transaction:
 
 def runs_of(items: Iterator[Item], size: int, longest: int) -> Iterator[Run]:
     """The items in runs, as `Transaction.scan_runs` returns them."""
-    while True:
-        run = list(islice(items, size))
-        yield [key for key, _ in run], [value for _, value in run]
-        if len(run) < size:
-            return
-        size = min(size * 2, longest)
+    keys: list[bytes] = []
+    values: list[bytes] = []
+    size_bytes = 0
+    for key, value in items:
+        keys.append(key)
+        values.append(value)
+        size_bytes += len(value)
+        if len(keys) == size or size_bytes > MAX_PART_BYTES:
+            yield keys, values
+            keys, values, size_bytes, size = [], [], 0, min(size * 2, longest)
+    yield keys, values
 
 
 def _decoded(
@@ -311,18 +315,19 @@ def _decoded(
     else:
         return
     low, high = (walk.low, keys[-1]) if walk.reverse else (keys[-1] + b"\0", walk.high)
-    keys, values = [], []
+    keys, values, is_part = [], [], False
     for more_keys, more_values in view.scan_decoded(decoder, low, high, reverse=walk.reverse):
-        if len(values) + len(more_values) > longest:
+        if len(values) + len(more_values) > longest or (is_part and values):
             yield keys, values
             keys, values = [], []
         keys += more_keys if all_keys else more_keys[-1:]
         values += more_values
+        is_part = 0 < len(more_values) < MIN_FILL  # A leaf with long values comes in parts.
     yield keys, values
 
 
 def _resized(leaves: Iterator[Run], size: int, longest: int) -> Iterator[Run]:
-    """The items of `leaves` in runs of `size` items, then twice as many, up to `longest`."""
+    """The items of `leaves` in runs of `size` items, then twice as many, up to `longest`. Long values end a run."""
     keys: list[bytes] = []
     values: list[bytes] = []
     for more_keys, more_values in leaves:
@@ -333,6 +338,9 @@ def _resized(leaves: Iterator[Run], size: int, longest: int) -> Iterator[Run]:
             yield keys[start : start + size], values[start : start + size]
             start, size = start + size, min(size * 2, longest)
         del keys[:start], values[:start]
+        if len(more_values) < MIN_FILL and sum(map(len, values)) > MAX_PART_BYTES // 2:
+            yield keys, values
+            keys, values = [], []
     yield keys, values
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
-from itertools import chain, filterfalse, repeat
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
+from itertools import chain, filterfalse, islice, repeat
 from typing import Final, TypeAlias
 
 from mynode.base.disk.temporary import TemporaryFiles
@@ -13,7 +13,7 @@ from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
-from mynode.mvcc.chunks import WriteChunk, merged
+from mynode.mvcc.chunks import WriteChunk, bytes_of, merged
 from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table
 from mynode.mvcc.spill import Run, Spill
 
@@ -26,8 +26,15 @@ _WRITE_OVERHEAD_BYTES: Final = 10
 _INSERTED_KEYS: Final = 64
 """Up to this number, new keys are inserted among the sorted ones one by one."""
 
+_KEYS_AT_ONCE: Final = 8_192
+
 _Before: TypeAlias = tuple[bytes | None, ...]
 """What the write set held for a key at a savepoint: a 1-tuple, or an empty tuple if the key was not written."""
+
+
+def encoded_bytes(keys: Collection[bytes], values: Iterable[bytes | None]) -> int:
+    """An upper bound of what these writes take in an entry."""
+    return bytes_of(keys, values) + _WRITE_OVERHEAD_BYTES * len(keys)
 
 
 class WriteSet:
@@ -94,11 +101,21 @@ class WriteSet:
         duplicate.spill, duplicate._spilled = self.spill and self.spill.copy(), self._spilled
         return duplicate
 
+    def sibling(self) -> WriteSet:
+        """An empty write set that spills as this one does."""
+        other = WriteSet()
+        other.use_files(self.files, self.room_bytes)
+        return other
+
     def find(self, key: bytes) -> tuple[bytes | None] | None:
         """The last write of the key, in a tuple; None if there is none."""
         if key in self.values:
             return (self.values[key],)
         return None if self.spill is None else self.spill.find(key)
+
+    def has_any(self, keys: Sequence[bytes]) -> bool:
+        """Whether one of these keys of one table was written."""
+        return not self.values.keys().isdisjoint(keys) or (self.spill is not None and self.spill.has_any(keys))
 
     def has_written_since(self, copy: WriteSet, key: bytes) -> bool:
         """Whether the key was written after the copy was made. A write of the same value to the file goes unnoticed."""
@@ -135,7 +152,7 @@ class WriteSet:
 
     def put_all(self, keys: Sequence[bytes], values: Sequence[bytes | None]) -> None:
         """Like `put` for each of these different keys of one table, but faster."""
-        size_bytes = sum(map(len, keys)) + sum(map(len, filter(None, values))) + _WRITE_OVERHEAD_BYTES * len(keys)
+        size_bytes = encoded_bytes(keys, values)
         if self.files is not None and self.held_bytes + size_bytes > self._full_bytes:
             self._make_room(keys[0], size_bytes)
         if self.held_bytes + size_bytes > self._full_bytes or not self.values.keys().isdisjoint(keys):
@@ -174,28 +191,28 @@ class WriteSet:
     def _spill(self, files: TemporaryFiles) -> None:
         """Move the writes of tables to the file: a run for each savepoint. If this raises, nothing has changed."""
         spill = self.spill or Spill(files)
-        values = self.values.copy()
-        others = {key: values.pop(key) for key in [key for key in values if not ROWS <= key < COUNTERS]}
-        count, runs = len(values), list[tuple[int, Run]]()
+        values, keys = self.values, _sorted(self.values)
+        first, end = bisect_left(keys, ROWS), bisect_left(keys, COUNTERS)
+        others, keys = {key: values[key] for key in keys[:first] + keys[end:]}, keys[first:end]
+        count, runs = len(keys), list[tuple[int, Run]]()
         for savepoints in range(len(self._undo), -1, -1):
             undo = self._undo[savepoints - 1] if savepoints else None
             pause_if_due()
-            keys = sorted(values if undo is None else filterfalse(others.__contains__, undo))
-            if keys:
-                pause_if_due()
-                runs.append((savepoints, spill.write([(keys, list(map(values.__getitem__, keys)))])))
-            if undo is None or (len(keys) == len(values) and not any(undo.values())):
+            is_all = undo is None or len(undo) - len(undo.keys() & others.keys()) == len(keys)
+            own = keys if undo is None or is_all else _sorted(filterfalse(others.__contains__, undo))
+            if own:
+                chunks = ((part, list(map(values.__getitem__, part))) for part in _in_parts(own))
+                runs.append((savepoints, spill.write(chunks)))
+            if undo is None or (is_all and not any(undo.values())):
                 break
-            for key in keys:
-                if before := undo[key]:
-                    values[key] = before[0]
-                else:
-                    del values[key]
+            if earlier := {key: before[0] for key, before in undo.items() if before}:
+                values = values | earlier
+            keys = [key for key in keys if key not in undo or key in earlier] if own else keys
         for savepoints, run in reversed(runs):
             spill.add(savepoints, run)
         size_bytes = self._size_bytes
         self.values, self._sorted_keys, self._new_keys = others, None, []
-        self._undo = [{key: undo[key] for key in filter(others.__contains__, undo)} for undo in self._undo]
+        self._undo = [{key: undo[key] for key in others if key in undo} for undo in self._undo]
         self._size_bytes, self._undo_bytes = self._measured()
         self._full_bytes = self.held_bytes + self.room_bytes
         if runs:
@@ -205,7 +222,7 @@ class WriteSet:
 
     def _measured(self) -> tuple[int, int]:
         return (
-            sum(len(key) + len(value or b"") + _WRITE_OVERHEAD_BYTES for key, value in self.values.items()),
+            encoded_bytes(self.values, self.values.values()),
             sum(_length(before) for undo in self._undo for before in undo.values()),
         )
 
@@ -224,18 +241,28 @@ class WriteSet:
         self._undo.append({})
         return len(self._undo) - 1
 
-    def written_since(self, savepoint: int) -> dict[bytes, bytes | None]:
+    def written_since(self, savepoint: int, large: Set[bytes] = frozenset()) -> dict[bytes, bytes | None]:
         """The writes after the savepoint, for their locks.
 
         Of those in the file, only rows are listed, and with empty values. If they are more than
-        `limits.MAX_ROW_LOCKS`, the prefixes of the tables with the most stand for their rows.
+        `limits.MAX_ROW_LOCKS`, the prefixes of the tables with the most stand for their rows. Once there is a file, so
+        do the prefixes in `large`, whose rows are not locked one by one any more.
         """
         values = self.values
-        written = {key: values[key] for undo in self._undo[savepoint:] for key in undo}
-        if self.spill is None or self.spill.runs[-1][0] <= savepoint:
+        if self.spill is None:
+            return {key: values[key] for undo in self._undo[savepoint:] for key in undo}
+        keys, written = _sorted(chain.from_iterable(self._undo[savepoint:])), dict[bytes, bytes | None]()
+        for table in sorted(large):
+            if (first := bisect_left(keys, table)) < (end := bisect_left(keys, after_prefix(table))):
+                written[table] = b""
+                entries = INDEXES + table[len(ROWS) :]
+                del keys[bisect_left(keys, entries) : bisect_left(keys, after_prefix(entries))], keys[first:end]
+        written.update(zip(keys, map(values.__getitem__, keys), strict=True))
+        if self.spill.runs[-1][0] <= savepoint:
             return written
         counts = Counter({table: count for table, count in self.spill.counts(savepoint).items() if table < INDEXES})
         whole = crowded(counts, MAX_ROW_LOCKS // 16) if counts.total() > MAX_ROW_LOCKS else set()
+        whole |= counts.keys() & large
         spilled: dict[bytes, bytes | None] = dict.fromkeys(sorted(whole), b"")
         for table in sorted(counts.keys() - whole):
             for keys, found in merged(self.spill.sources(table, after_prefix(table), since=savepoint)):
@@ -277,6 +304,9 @@ class WriteSet:
         else:
             outer = self._undo[-1]
             for undo in released:
+                if outer.keys().isdisjoint(undo.keys()):
+                    outer.update(undo)
+                    continue
                 for key, before in undo.items():
                     if outer.setdefault(key, before) is not before:
                         self._undo_bytes -= _length(before)
@@ -359,8 +389,7 @@ class KeySet:
     __slots__ = ("_keys",)
 
     def __init__(self, writes: WriteSet) -> None:
-        self._keys = WriteSet()
-        self._keys.use_files(writes.files, writes.room_bytes)
+        self._keys = writes.sibling()
 
     def __contains__(self, key: bytes) -> bool:
         return self._keys.find(key) is not None
@@ -368,6 +397,18 @@ class KeySet:
     def add(self, key: bytes) -> None:
         """Add a key. Raises the errors of `WriteSet.put`."""
         self._keys.put(key, None)
+
+
+def _in_parts(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
+    rest = iter(keys)
+    while part := list(islice(rest, _KEYS_AT_ONCE)):
+        pause_if_due()
+        yield part
+
+
+def _sorted(keys: Iterable[bytes]) -> list[bytes]:
+    """Like `sorted`, but the only long step is the merge of sorted parts, which takes a fifth of the time."""
+    return sorted(chain.from_iterable(map(sorted, _in_parts(keys))))
 
 
 def _length(before: _Before) -> int:

@@ -97,11 +97,10 @@ from mynode.base.errors import (
 from mynode.base.ids import Incarnation, NodeId, SessionId
 from mynode.base.limits import (
     CHECKPOINT_ENTRIES,
-    LOG_TAIL_BYTES,
-    MAX_WORK_BYTES,
     PEER_INBOX_MESSAGES,
     WORK_BYTES,
 )
+from mynode.base.memory_shares import MemoryShares
 from mynode.base.versions import FORMAT, LOCKS_FORMAT
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.view import ReadView
@@ -171,6 +170,7 @@ class Node:
         work_bytes: int = WORK_BYTES,
     ) -> None:
         self._timeouts = timeouts
+        self._shares = MemoryShares.of(max_memory_bytes)
         self._identity = identity
         self._incarnation = files.incarnation
         self.displaced = trio.Event()
@@ -198,7 +198,7 @@ class Node:
             post=self._links.post,
             membership=lambda: self.raft.membership,
         )
-        allowance = Allowance(TemporaryFiles(files.disk), min(MAX_WORK_BYTES, max_memory_bytes // 5), work_bytes)
+        allowance = Allowance(TemporaryFiles(files.disk), self._shares.work, work_bytes)
         self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
@@ -295,6 +295,7 @@ class Node:
             log_store=self._log_inbox,
             state_machine=self._state_inbox,
             checkpoint_entries=checkpoint_entries,
+            checkpoint_bytes=self._shares.unwritten,
             run_blocking=self._surroundings.run_blocking,
         )
 
@@ -400,8 +401,9 @@ class Node:
             promise_ms=timing.promise_ms if ever_uses_leases(files.disk, uses_them_now=timing.lease_reads) else 0,
             lease_reads=timing.lease_reads,
             is_gated=True,
+            log_tail_bytes=self._shares.log_tail,
         )
-        tail = raft_log.tail(LOG_TAIL_BYTES)
+        tail = raft_log.tail(config.log_tail_bytes)
         restored = Restored(
             hard_state=raft_log.hard_state,
             first_index=raft_log.first_index,

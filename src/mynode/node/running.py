@@ -15,8 +15,8 @@ from mynode.actors.plumbing.open_session import Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
 from mynode.actors.plumbing.turns import watch_loop
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
-from mynode.base.limits import DECODED_COLUMNS_BYTES, DECODED_ROWS_BYTES, PAGE_CACHE_BYTES
 from mynode.base.measures import Measures
+from mynode.base.memory_shares import MemoryShares
 from mynode.base.process.memory import process_memory
 from mynode.base.security.access import Access
 from mynode.base.security.certificates import Certificates
@@ -206,6 +206,6 @@ async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:
 
 def _divide_memory(max_bytes: int) -> int:
     """Set the limits for decoded rows and columns, and return the limit for the page cache."""
-    ROW_CACHE.limit_bytes = min(DECODED_ROWS_BYTES, max_bytes // 16)
-    COLUMN_CACHE.limit_bytes = min(DECODED_COLUMNS_BYTES, max_bytes // 10)
-    return min(PAGE_CACHE_BYTES, max_bytes // 4)
+    shares = MemoryShares.of(max_bytes)
+    ROW_CACHE.limit_bytes, COLUMN_CACHE.limit_bytes = shares.rows, shares.columns
+    return shares.pages

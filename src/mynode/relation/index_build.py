@@ -30,14 +30,16 @@ that nobody continues costs writers its maintenance; it can be dropped like any 
 from __future__ import annotations
 
 from dataclasses import replace
+from operator import add
 from typing import Final
 
 from mynode.base.limits import MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import discard, new_id, put_table
-from mynode.relation.indexes import entries_of
+from mynode.relation.indexes import IndexEntries, entries_of
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
 
@@ -99,17 +101,38 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
         return
     table = add_index(transaction, table, draft)
     rows, entries = TableRows(table), entries_of(table, table.indexes[-1])
-    count = 0
+    is_sorted = entries.is_plain and draft.is_unique
+    target, count = transaction.writes.sibling() if is_sorted else transaction.writes, 0
     for keys, records in rows.batches(transaction):
         count += len(keys)
-        if online and (count > ROWS_INDEXED_AT_ONCE or transaction.writes.size_bytes > _MOST_BYTES):
+        if online and (count > ROWS_INDEXED_AT_ONCE or target.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
         batch = rows.indexed_values(records)
-        if entries.is_plain and entries.can_add(transaction, new := entries.keys_of(batch, keys)):
-            transaction.writes.put_all(new, keys)  # Nobody else can write to the index yet, so it needs no locks.
+        if entries.is_plain:  # Nobody else can write to the index yet, so it needs no locks.
+            new = entries.keys_of(batch, keys)
+            target.put_all(list(map(add, new, keys)) if is_sorted else new, keys)
             continue
         for key, row in zip(keys, with_pauses(batch), strict=True):
             entries.add_existing(transaction, row, key)
+    if is_sorted:
+        _add_in_order(transaction, rows, entries, target)
+
+
+def _add_in_order(transaction: Transaction, rows: TableRows, entries: IndexEntries, sorter: WriteSet) -> None:
+    """Fill a unique index from entries whose keys are followed by those of their rows.
+
+    In this order, duplicates are neighbours. In the order of the rows, each entry would need a search in the file.
+    """
+    for longer, values in sorter.chunks(entries.prefix, None) or ():
+        pause_if_due()
+        row_keys = list(filter(None, values))
+        keys = list(map(bytes.removesuffix, longer, row_keys))
+        if keys and entries.can_add(transaction, keys):
+            transaction.writes.put_all(keys, row_keys)
+            continue
+        for key in with_pauses(row_keys):
+            entries.add_existing(transaction, rows.read_again(transaction, key), key)
+    sorter.close()
 
 
 def unfinished(table: Table, draft: Index) -> Index | None:

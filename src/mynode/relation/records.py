@@ -27,12 +27,12 @@ import msgspec
 from msgspec.msgpack import Ext
 
 from mynode.base.limits import LONG_BYTES, MAX_ROW_BYTES
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.relation.composites import converting, packed, unpacked
 from mynode.relation.schema import Table
-from mynode.values.packing import pack, unpack_stored
+from mynode.values.packing import pack, pack_rows, unpack_stored
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import DATE, INTERVAL, JSON, JSONB, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ, UUID, Row, Value
 
@@ -134,6 +134,20 @@ def record_encoder(table: Table) -> RecordEncoder:
     """A function from a row to its record, which has all slots of the table. It raises as `encode_record` does."""
     encode, convert = _by_slot(table), converting(table, packed)
     return encode if convert is None else lambda row: encode(convert(row))
+
+
+def records_encoder(table: Table) -> Callable[[Sequence[Row]], list[bytes]]:
+    """Like `record_encoder`, for many rows. They may have further values after those of the columns."""
+    encode, width = record_encoder(table), len(table.columns)
+
+    def encode_all(rows: Sequence[Row]) -> list[bytes]:
+        if encode is encode_record and width and estimated_bytes(rows) <= LONG_BYTES:
+            records = pack_rows(list(zip(*rows, strict=True))[:width])
+            if records is not None and max(map(len, records)) <= MAX_ROW_BYTES:
+                return records
+        return [encode(row[:width]) for row in with_pauses(rows)]
+
+    return encode_all
 
 
 def _by_slot(table: Table) -> RecordEncoder:

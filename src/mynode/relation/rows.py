@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence, Sized
 from copy import copy
+from itertools import compress
 from typing import Final
 
 from mynode.base.invariant import unreachable
-from mynode.base.limits import BYTES_PER_BATCH, MAX_KEY_BYTES, ROWS_PER_BATCH
+from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.decoded import Decoder
@@ -20,7 +21,7 @@ from mynode.relation.catalog_codec import encode_table
 from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
 from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, row_prefix, table_record_key
 from mynode.relation.paths import primary_key_encoder
-from mynode.relation.records import arranger, record_decoder, record_encoder, scan_decoder
+from mynode.relation.records import arranger, record_decoder, record_encoder, records_encoder, scan_decoder
 from mynode.relation.schema import Table
 from mynode.values.types import Row
 
@@ -35,6 +36,7 @@ class TableRows:
         encode_key: maps primary key values to the key of the row. Fewer values give the prefix of all rows
             that begin with them. Without a primary key, it is undefined.
         encode, decode: from a row to its record, and back. `encode` raises `ProgramLimitExceededError`.
+        encode_all: see `records.records_encoder`.
         arrange: see `records.arranger`.
         indexes: all indexes, ready or not. Change rows only through this object, which maintains them.
         catalog_record: the table's record in the catalog, as it was when this object was created.
@@ -48,6 +50,7 @@ class TableRows:
         "catalog_record",
         "decode",
         "encode",
+        "encode_all",
         "encode_key",
         "high",
         "indexes",
@@ -61,6 +64,7 @@ class TableRows:
         self.low = row_prefix(table.id)
         self.high = self.low + ABOVE
         self.encode = record_encoder(table)
+        self.encode_all = records_encoder(table)
         self.decode = record_decoder(table)
         self.arrange = arranger(table)
         self.catalog_record = encode_table(table)
@@ -121,15 +125,19 @@ class TableRows:
     ) -> tuple[Sequence[bytes], list[bytes], list[list[bytes]]] | None:
         """The keys, the records and the keys in each index; None unless all rows can be inserted."""
         try:
-            keys = list(map(self.key_of, with_pauses(rows))) if given is None else given
-            records = list(map(self.encode, with_pauses(rows)))
+            keys = self._keys_of(rows) if given is None else given
+            if given is None and not transaction.are_new(keys):
+                return None
             entries = [index.keys_of(rows, keys) for index in with_pauses(self.indexes)]
+            is_free = all(index.can_add(transaction, each) for index, each in zip(self.indexes, entries, strict=True))
+            return (keys, self.encode_all(rows), entries) if is_free else None
         except ProgramLimitExceededError:
             return None
-        if given is None and not transaction.are_new(keys):
-            return None
-        is_free = all(index.can_add(transaction, each) for index, each in zip(self.indexes, entries, strict=True))
-        return (keys, records, entries) if is_free else None
+
+    def _keys_of(self, rows: Sequence[Row]) -> list[bytes]:
+        columns = [[row[ordinal] for row in rows] for ordinal in self._key_columns]
+        keys = list(map(self.encode_key, with_pauses(zip(*columns, strict=True))))
+        return keys if max(map(len, keys)) <= MAX_KEY_BYTES else list(map(self.key_of, rows))
 
     def insert_at(self, transaction: Transaction, key: bytes, row: Row) -> None:
         """Add a row at a key that is known to be free, such as one from `row_ids`. Raises `UniqueViolationError`."""
@@ -160,18 +168,26 @@ class TableRows:
                     index.remove(transaction, old, key)
         transaction.delete(key)
 
-    def remove_all(self, transaction: Transaction, keys: Sequence[bytes]) -> None:
-        """Like `remove` for each of these different keys, but faster."""
-        records = list(map(transaction.read_again, with_pauses(keys))) if self.indexes and self._can_batch(keys) else []
-        found = [record for record in records if record is not None]
-        if not self._can_batch(keys) or len(found) < len(records):
+    def remove_all(self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes]) -> None:
+        """Like `remove` for each of these different keys, but faster. `rows` are what the statement has read there."""
+        if not self._can_batch(keys):
             for key in with_pauses(keys):
                 self.remove(transaction, key)
             return
-        rows = self.indexed_values(found) if found else []
-        for index in self.indexes:
-            index.remove_all(transaction, rows, keys)
-        transaction.writes.put_all(keys, [None] * len(keys))
+        if self.indexes and transaction.writes.has_any(keys):  # The statement itself may have changed them since.
+            records = list(map(transaction.read_again, with_pauses(keys)))
+            keys, rows = list(compress(keys, records)), self.indexed_values(list(filter(None, records)))
+        if keys:
+            for index in self.indexes:
+                index.remove_all(transaction, rows, keys)
+            transaction.writes.put_all(keys, [None] * len(keys))
+
+    def decode_all(self, records: Sequence[bytes]) -> list[Row]:
+        """The rows of these records."""
+        return self._arranged(scan_decoder(self.table, set()).decode(records))
+
+    def _arranged(self, rows: list[Row]) -> list[Row]:
+        return rows if self.arrange is None else list(map(self.arrange, rows))
 
     def indexed_values(self, records: Sequence[bytes]) -> list[Row]:
         """The rows of these records. Columns that no index can need may be left encoded."""
@@ -179,8 +195,7 @@ class TableRows:
             used = {column.ordinal for index in self.table.indexes for column in index.columns}
             is_known = all(index.is_plain for index in self.indexes) and self.arrange is None
             self._indexed = scan_decoder(self.table, set(range(len(self.table.columns))) - used if is_known else set())
-        rows = self._indexed.decode(records)
-        return rows if self.arrange is None else list(map(self.arrange, rows))
+        return self._arranged(self._indexed.decode(records))
 
     def keeps_entries(self, assigned: Collection[int]) -> bool:
         """Whether an update of these columns certainly changes no index entry."""
@@ -192,19 +207,10 @@ class TableRows:
 
     def batches(self, transaction: Transaction) -> Iterator[tuple[list[bytes], list[bytes]]]:
         """The keys and records of all rows, with pauses."""
-        keys: list[bytes] = []
-        records: list[bytes] = []
-        size_bytes = 0
-        for key, record in transaction.scan(self.low, self.high):
-            keys.append(key)
-            records.append(record)
-            size_bytes += len(record)
-            if size_bytes >= BYTES_PER_BATCH or len(keys) == ROWS_PER_BATCH:
-                yield keys, records
-                pause_if_due()
-                keys, records, size_bytes = [], [], 0
-        if keys:
-            yield keys, records
+        for run in transaction.scan_runs(self.low, self.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
+            pause_if_due()
+            if run[0]:
+                yield run
 
     def read_again(self, transaction: Transaction, key: bytes) -> Row:
         """The row at `key`, which the transaction has read before."""

@@ -16,6 +16,7 @@ memory, and they are not written again when another record of the leaf changes.
 A leaf that is read from the file for one key stays **packed**: it keeps the bytes of its page and that one record,
 which can be read and replaced. Any other use unpacks it. In a large table, most leaves are evicted before that happens.
 Their keys and records would be a hundred objects, which cost more to keep, copy and free than the page costs to read.
+For the same reason, the leaves that a large transaction fills wait for their checkpoint packed.
 """
 
 from __future__ import annotations
@@ -43,6 +44,8 @@ HAS_TOMBSTONES: Final = 1
 
 LONG_VALUE_BYTES: Final = 2 * 1024
 """The longest value that a leaf holds itself."""
+RECORD_BYTES: Final = 200
+"""Measured: the memory that Python's objects for a key and its record take besides their content."""
 MAX_PART_BYTES: Final = 1024 * 1024
 """About how many bytes of long values a scan has in memory at once, unless a single value is longer."""
 
@@ -128,12 +131,16 @@ class LongValue:
 
 @final
 class Packed(Frozen, gc=False):
-    """An encoded leaf with `fill` keys and no long values. `record` overrides the encoded record of `key`."""
+    """An encoded leaf with `fill` keys and no long values. `record` overrides the encoded record of `key`.
+
+    `has_tombstones` is known only if `content` is known to have that record already.
+    """
 
     content: bytes
     fill: int
     key: bytes
     record: Record
+    has_tombstones: bool | None = None
 
     def decode(self) -> tuple[list[bytes], list[Record]]:
         """All keys and their records."""
@@ -174,6 +181,20 @@ class Leaf:
         leaf.packed = packed
         del leaf.keys, leaf.records
         return leaf
+
+    def pack(self) -> int:
+        """The reverse of `unpack`, for a leaf that only its editor can reach. Returns about how much memory it takes.
+
+        A leaf with long values stays as it is.
+        """
+        if self.packed is None:
+            keys, records = self.keys, self.records
+            content = msgspec.msgpack.encode((keys, records, ()))
+            if self.long:
+                return len(content) + RECORD_BYTES * len(keys)
+            self.packed = Packed(content, len(keys), keys[0], records[0], None in map(_value_of, records))
+            del self.keys, self.records
+        return len(self.packed.content)
 
     def unpack(self) -> None:
         """Provide `keys` and `records`. `packed` goes last, because another thread may be reading."""
@@ -306,14 +327,16 @@ class NodeSource(dict[Ref, Node]):
     Attributes:
         epoch: the current epoch.
         dirty_since: the first edit number of the current epoch.
+        scanned_nodes: one scan loads at most so many nodes, and only `peek`s at further ones.
     """
 
-    __slots__ = ("dirty_since", "epoch")
+    __slots__ = ("dirty_since", "epoch", "scanned_nodes")
 
     def __init__(self) -> None:
         super().__init__()
         self.epoch = Epoch(0)
         self.dirty_since = 0
+        self.scanned_nodes = 0
 
     def __missing__(self, ref: Ref) -> Node:
         raise InvariantViolation("a tree in memory has no references to pages")

@@ -366,7 +366,7 @@ class Tree(TreeReader):
         self, low: bytes, high: bytes | None, *, reverse: bool = False, with_tombstones: bool = False
     ) -> Iterator[tuple[Leaf, int, int]]:
         """The leaves that may hold keys of the range, each with the slots where these keys begin and end."""
-        nodes = self._nodes
+        nodes, loaded = self._nodes, 0
         stack: list[Iterator[Node | Ref]] = [iter((self.root,))]
         while stack:
             node = next(stack[-1], None)
@@ -376,7 +376,8 @@ class Tree(TreeReader):
             if isinstance(node, int):
                 if with_tombstones and not node & HAS_TOMBSTONES:
                     continue
-                node = nodes[node]
+                loaded += node not in nodes
+                node = nodes[node] if loaded <= nodes.scanned_nodes else nodes.peek(node)
             if isinstance(node, Inner):
                 first = bisect_right(node.separators, low)
                 last = len(node.separators) if high is None else bisect_left(node.separators, high)
@@ -461,13 +462,14 @@ class TreeEditor(TreeReader):
     ) -> tuple[list[bytes], list[Record], int]:
         """Like `put` for ascending keys without long values, but it inserts and replaces whole slices of each leaf.
 
-        Returns the keys that had a record, these records, and how many leaves it visited. A key with a long value is
-        not among them: `before_put` is called for it instead, and may edit the tree.
+        Returns the keys that had a record, these records, and the memory of the changed leaves, which it packs. A key
+        with a long value is not among them: `before_put` is called for it instead, and may add records.
         """
         replaced: tuple[list[bytes], list[Record]] = [], []
-        start = leaves = 0
+        start, changed = 0, dict[Leaf, None]()
         while start < len(keys):
             path, leaf = self._own_path(keys[start])
+            changed[leaf] = None
             bounds = (parent.separators[slot] for parent, slot in reversed(path) if slot < len(parent.separators))
             end = len(keys) if (bound := next(bounds, None)) is None else bisect_left(keys, bound, start)
             if leaf.long:
@@ -484,8 +486,8 @@ class TreeEditor(TreeReader):
                 parent.newest[slot] = max(parent.newest[slot], newest)
             if len(leaf.keys) > FAN_OUT:  # The keys that follow will come right after the last one.
                 self._split(path, leaf, min(max(bisect_right(leaf.keys, keys[done - 1]), FAN_OUT // 2), MERGE_FILL))
-            start, leaves = done, leaves + 1
-        return *replaced, leaves
+            start = done
+        return *replaced, sum([leaf.pack() for leaf in changed if leaf is not self.root])
 
     def put_all(
         self,

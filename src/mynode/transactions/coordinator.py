@@ -249,7 +249,8 @@ class Coordinator:
                 recheck = None
                 transaction.writes.rollback_to(savepoint)
                 continue
-            written = transaction.writes.written_since(savepoint)
+            whole = self._large | self._loaded if self._loaded and not statement.notes.intents else self._large
+            written = transaction.writes.written_since(savepoint, whole)
             is_plain = self._is_plain(statement, written)
             if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(written):
                 return self._without_locks(statement, answer, mark, written)

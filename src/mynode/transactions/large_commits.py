@@ -29,14 +29,12 @@ from mynode.machine.outcomes import Committed, Outcome
 from mynode.mvcc.chunks import WriteChunk, divided, gathered
 from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
 from mynode.mvcc.overlay import published_key
-from mynode.mvcc.writeset import Write, WriteSet
+from mynode.mvcc.writeset import Write, WriteSet, encoded_bytes
 from mynode.transactions.effects import OpenView, Steps, open_view, propose_command
 from mynode.values.portions import portions
 
 _MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
 """Writes of this size fit into one entry, whatever the transaction has read and returns."""
-_WRITE_BYTES: Final = 10
-"""The most that the encoding adds to a key and its value."""
 _TRIES: Final = 3
 
 
@@ -58,20 +56,19 @@ def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     return Staged(staging, entries, tuple(sorted(set(map(table_of, writes.tables())))))
 
 
-def _portions(chunks: Iterable[WriteChunk], size_bytes: int) -> Iterator[tuple[Write, ...]]:
+def _portions(chunks: Iterable[WriteChunk], size_bytes: int) -> Iterator[WriteChunk]:
     """The writes for each entry: up to twice `size_bytes`, or a single long one."""
     pieces = (piece for chunk in chunks for piece in divided(chunk, STAGED_ENTRY_WRITES, size_bytes))
     for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > size_bytes):
-        for keys, values in group if is_long else gathered(group, STAGED_ENTRY_WRITES, size_bytes):
-            yield tuple(zip(keys, values, strict=True))
+        yield from gathered(group, 1 if is_long else STAGED_ENTRY_WRITES, size_bytes)
 
 
-def _in_pieces(portion: tuple[Write, ...]) -> Iterable[tuple[Write, ...]]:
+def _in_pieces(portion: WriteChunk) -> Iterable[WriteChunk]:
     """The portion itself or, if it is a single long write, one for each piece of its value."""
-    key, value = portion[0]
-    if value is None or len(value) <= STAGED_ENTRY_BYTES:
+    keys, values = portion
+    if values[0] is None or len(values[0]) <= STAGED_ENTRY_BYTES:
         return (portion,)
-    return (((key, piece),) for piece in portions(value, STAGED_ENTRY_BYTES))
+    return ((keys, [piece]) for piece in portions(values[0], STAGED_ENTRY_BYTES))
 
 
 def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:
@@ -103,11 +100,12 @@ def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcom
 
     These are many definitions or notifications, or any writes while some nodes have an older version.
     """
-    if sum([len(key) + len(value or b"") + _WRITE_BYTES for key, value in writes]) <= _MOST_AT_ONCE_BYTES:
+    chunk = [key for key, _ in writes], [value for _, value in writes]
+    if encoded_bytes(*chunk) <= _MOST_AT_ONCE_BYTES:
         return ()
     parts: list[LogIndex] = []
-    for portion in _portions([([key for key, _ in writes], [value for _, value in writes])], STAGED_ENTRY_BYTES):
-        outcome = yield from propose_command(PartCommand(portion))
+    for keys, values in _portions([chunk], STAGED_ENTRY_BYTES):
+        outcome = yield from propose_command(PartCommand(tuple(zip(keys, values, strict=True))))
         if not isinstance(outcome, Committed):
             return outcome
         parts.append(outcome.version)

@@ -34,17 +34,22 @@ import re
 import struct
 import threading
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import lru_cache, partial
+from itertools import repeat
 from struct import Struct
+from types import NoneType
 from typing import Final
 
 import msgpack
+import msgspec
+from msgspec.msgpack import Ext
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MIB
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import (
@@ -99,6 +104,9 @@ EXTENSION_TYPES: Final = frozenset(
 
 _extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = msgpack.ExtType._make
 """Skips the checks of the constructor, which take longer than packing a row."""
+_NATIVE_TYPES: Final = frozenset((NoneType, bool, int, float, str, bytes))
+_FLAT_TYPES: Final = EXTENSION_TYPES | {NoneType, Json, Jsonb}
+_encode: Final = msgspec.msgpack.Encoder().encode
 _LAST_DIGIT: Final = ord("9")
 _UUID_BYTES: Final = 16
 _DAY: Final = Struct(">I")
@@ -203,6 +211,29 @@ def pack(item: object) -> bytes:
     if len(packed) < MIB:  # Its buffer never shrinks.
         _packers.idle = packer
     return packed
+
+
+def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
+    """`pack` for each row of these columns, in a third of the time. None if there are arrays or row values."""
+    plain: list[Iterable[object]] = []
+    for column in columns:
+        types = set(map(type, column))
+        if types <= _NATIVE_TYPES:
+            plain.append(column)
+        elif types == {Decimal} and "E" not in "".join(texts := list(map(str, column))).upper():
+            plain.append(map(Ext, repeat(NUMERIC_CODE), map(str.encode, texts)))
+        elif types <= {date, NoneType}:
+            plain.append(map(_date_extension, column))
+        elif types <= _FLAT_TYPES:
+            plain.append([None if value is None else Ext(*pack_value(value)) for value in with_pauses(column)])
+        else:
+            return None
+    return list(map(_encode, zip(*plain, strict=True)))
+
+
+@lru_cache(8_192)
+def _date_extension(value: date | None) -> Ext | None:
+    return None if value is None else Ext(*pack_value(value))
 
 
 def unpack_value(code: int, data: bytes) -> Value:

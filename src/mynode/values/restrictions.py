@@ -14,7 +14,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from decimal import Decimal
+from decimal import ROUND_HALF_UP, Decimal
 from functools import partial
 from typing import TypeAlias
 
@@ -24,7 +24,7 @@ from mynode.values.bit_strings import restricted_bits
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.datetimes import rounded_time, rounded_to
 from mynode.values.intervals import restricted_interval
-from mynode.values.numeric import with_scale
+from mynode.values.numeric import EXACT, with_scale
 from mynode.values.portions import strip
 from mynode.values.text import text_parser
 from mynode.values.types import (
@@ -87,11 +87,17 @@ def stored_as(value: Value, source: SqlType, target: SqlType) -> Value:
 
 
 def _numeric_restriction(precision: int, scale: int) -> Restrict:
-    has_scale = Decimal((0, (1,), -scale)).same_quantum
+    unit, digits = Decimal((0, (1,), -scale)), precision - scale
+    has_scale = unit.same_quantum
 
     def restrict(value: Decimal) -> Decimal:
-        fits = scale >= 0 and has_scale(value) and value.adjusted() < precision - scale
-        return value if fits else restricted_numeric(value, precision, scale)
+        if scale >= 0 and value.adjusted() < digits:
+            if has_scale(value):
+                return value
+            rounded = value.quantize(unit, ROUND_HALF_UP, EXACT) if value.is_finite() else None
+            if rounded and rounded.adjusted() < digits:
+                return rounded
+        return restricted_numeric(value, precision, scale)
 
     return restrict
 

@@ -108,10 +108,11 @@ _MAX_INTEGER_DIGITS: Final = 4_000
 """Python refuses to convert longer digit strings. None of them fits 64 bits, unless it begins with zeros."""
 SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 """A number with so many digits fits the type."""
+_MOST_INTEGERS: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
-_USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Value]]]] = {
-    **{type_: (f"-?[0-9]{{1,{digits}}}+", int) for type_, digits in SURE_CHARS.items()},
+_USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
+    **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FIXED_POINT, float),
     DATE: (_DAY, date.fromisoformat),
@@ -212,9 +213,13 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
             joined.encode()
             return [*texts]
         form, convert = _USUAL_FORMS[target]
-        return list(map(convert, texts)) if re.fullmatch(f"(?:{form}\0)*", joined) else None
+        if not re.fullmatch(f"(?:{form}\0)*+", joined):
+            return None
+        values = list(map(convert, texts))
     except ValueError:  # `parse_text` knows what is wrong.
         return None
+    most = _MOST_INTEGERS.get(target)
+    return values if most is None or -most - 1 <= min(values, default=0) <= max(values, default=0) <= most else None
 
 
 def format_text(value: Value) -> str:

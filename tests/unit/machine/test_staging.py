@@ -68,10 +68,14 @@ def writes_of(random, count):
     return tuple(sorted({key_of(random): random.choice(values) for _ in range(count)}.items()))
 
 
+def stage_command(staging, number, writes):
+    return StageCommand(staging, number, ([key for key, _ in writes], [value for _, value in writes]))
+
+
 def stage(driver, writes, beside=None):
     first = number = 0
     for number, start in enumerate(range(0, len(writes), 100)):
-        outcome = driver.apply(StageCommand(first, number, writes[start : start + 100]))
+        outcome = driver.apply(stage_command(first, number, writes[start : start + 100]))
         first = first or outcome.version
         if beside:
             beside.apply(NOTHING)
@@ -118,26 +122,26 @@ def test_reads_validation_and_history_agree_with_a_transaction_in_one_entry(seed
 def test_a_copy_of_an_entry_changes_nothing_and_a_missing_one_fails_the_commit():
     driver, writes = Driver(), writes_of(Random(1), 300)
     parts = stage(driver, writes)
-    assert isinstance(driver.apply(StageCommand(parts.staging, 1, writes[100:200])), Committed)
-    assert isinstance(driver.apply(StageCommand(parts.staging, parts.entries, writes[:1])), Conflicted)
+    assert isinstance(driver.apply(stage_command(parts.staging, 1, writes[100:200])), Committed)
+    assert isinstance(driver.apply(stage_command(parts.staging, parts.entries, writes[:1])), Conflicted)
     assert isinstance(driver.commit(staged=Staged(parts.staging, parts.entries + 1, ())), Conflicted)
     assert driver.records() == []
     version = driver.commit(staged=parts).version
-    assert isinstance(driver.apply(StageCommand(parts.staging, 1, writes[100:200])), Conflicted)
-    assert isinstance(driver.apply(StageCommand(parts.staging, 0, ())), Conflicted)
+    assert isinstance(driver.apply(stage_command(parts.staging, 1, writes[100:200])), Conflicted)
+    assert isinstance(driver.apply(stage_command(parts.staging, 0, ())), Conflicted)
     assert isinstance(driver.commit(staged=parts), Conflicted)
     assert driver.records() == [(key, (version, value)) for key, value in writes]
 
 
 def test_only_rows_and_index_entries_can_be_staged():
-    assert isinstance(Driver().apply(StageCommand(0, 0, ((keyspace.CATALOG + b"t", b""),))), Refused)
+    assert isinstance(Driver().apply(stage_command(0, 0, ((keyspace.CATALOG + b"t", b""),))), Refused)
 
 
 def test_a_transaction_that_was_given_up_cannot_commit_and_leaves_nothing():
     driver = Driver()
     parts = stage(driver, writes_of(Random(1), 300))
     assert list(unpublished(driver.engine.tree)) == [parts.staging]
-    driver.apply(StageCommand(parts.staging, 0, ()))
+    driver.apply(stage_command(parts.staging, 0, ()))
     assert isinstance(driver.commit(staged=parts), Conflicted)
     for collection in Sweep(lambda: driver.engine.tree, 0).ranges():
         driver.apply(CollectCommand(collection))

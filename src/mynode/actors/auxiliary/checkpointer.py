@@ -66,7 +66,7 @@ class CheckpointerActor:
 
     Args:
         engine: the tree on `disk`; installing a snapshot replaces it.
-        checkpoint_entries: see `CHECKPOINT_INTERVAL_S`.
+        checkpoint_entries, checkpoint_bytes: see `CHECKPOINT_INTERVAL_S`.
     """
 
     def __init__(
@@ -79,6 +79,7 @@ class CheckpointerActor:
         log_store: Inbox[LogMessage],
         state_machine: Inbox[StateMessage],
         checkpoint_entries: int = CHECKPOINT_ENTRIES,
+        checkpoint_bytes: int = CHECKPOINT_BYTES,
         run_blocking: RunBlocking = in_thread,
     ) -> None:
         self._engine = engine
@@ -88,6 +89,7 @@ class CheckpointerActor:
         self._log_store = log_store
         self._state_machine = state_machine
         self._checkpoint_entries = checkpoint_entries
+        self._checkpoint_bytes = checkpoint_bytes
         self._run_blocking = run_blocking
         self._incoming = IncomingSnapshot(disk)
         self._last_part_s: float | None = None
@@ -135,7 +137,7 @@ class CheckpointerActor:
         engine = self._engine
         return (
             engine.applied_index - engine.durable_index >= self._checkpoint_entries
-            or engine.unwritten_bytes >= CHECKPOINT_BYTES
+            or engine.unwritten_bytes >= self._checkpoint_bytes
             or engine.replaced_count >= _REPLACED_NODES
             or trio.current_time() - self._last_s >= CHECKPOINT_INTERVAL_S
         )

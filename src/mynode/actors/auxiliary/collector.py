@@ -144,7 +144,7 @@ class CollectorActor:
             answers = (await self._errands.ask_all(FindOldest())).values()
             for staging, version in stalled:
                 if _not_past_transactions(version + 1, answers) > version:
-                    await self._propose(StageCommand(staging, 0, ()))
+                    await self._propose(StageCommand(staging, 0, ([], [])))
                     self._swept = -1
 
     def _expired(self, *, is_idle: bool) -> Version:

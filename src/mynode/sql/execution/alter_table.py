@@ -144,7 +144,7 @@ def _rewriting(
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
         count = 1
         for keys, records in old.batches(transaction):
-            batch = compute(list(map(old.decode, records)), context)
+            batch = compute(old.decode_all(records), context)
             batch = [with_numbers(row, counters, context) for row in batch] if counters else batch
             batch = batch if complete is None else complete(batch, context)
             _refuse_nulls(table, batch, not_null)
@@ -166,7 +166,7 @@ def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alterati
         parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
         references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
     for _, records in rows.batches(transaction):
-        batch = list(map(rows.decode, records))
+        batch = rows.decode_all(records)
         _refuse_nulls(table, batch, after.not_null)
         for name, test in tests:
             if test(batch, context):

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sized
+from typing import TypeAlias, TypeVar
 
 from mynode.sql import plan
-from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.explain import Estimate, Measure, Measures, Summary, explain
 from mynode.sql.plan.result import Completion
-from mynode.values.types import Row
+
+B = TypeVar("B", bound=Sized)
+Source: TypeAlias = Callable[[ExecutionContext], Iterator[B]]
+"""An operator that yields batches: lists of rows, or vectors."""
 
 
-def measured(source: Batches, node: plan.QueryNode) -> Batches:
+def measured(source: Source[B], node: plan.QueryNode) -> Source[B]:
     """Yields the same rows, and records their number and time for the plan node."""
 
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+    def run(context: ExecutionContext) -> Iterator[B]:
         measure = context.measures.setdefault(id(node), Measure())
         measure.loops += 1
         stopwatch = context.stopwatch

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence, Set
 from copy import copy
 from dataclasses import replace
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, TypeVar, assert_never
+from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
@@ -38,7 +38,7 @@ from mynode.sql.execution import (
     subqueries,
 )
 from mynode.sql.execution.access_changes import change_access
-from mynode.sql.execution.analyze import analyzed, measured
+from mynode.sql.execution.analyze import B, Source, analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import (
     Batches,
@@ -92,7 +92,6 @@ if TYPE_CHECKING:
 else:
     vectors = LateModule("mynode.sql.execution.vectors.build", "large scans")
 
-Operator = TypeVar("Operator", bound=Callable[[ExecutionContext], Any])
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
 """Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
@@ -418,11 +417,9 @@ class Builder:
             operator = if_large(ranges, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
 
-    def measured(self, operator: Operator, node: plan.QueryNode) -> Operator:
+    def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
-        either: Any = measured(operator, node) if self._measures else operator  # Vectors have a length, like rows.
-        chosen: Operator = either
-        return chosen
+        return measured(operator, node) if self._measures else operator
 
     def _fresh(self) -> Builder:
         """A builder for more operators of the same statement, which may be built while it runs."""

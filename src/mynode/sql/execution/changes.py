@@ -113,7 +113,10 @@ def update(
         for given in source(context):
             count += len(given)
             batch = check(given, context)
-            for row_and_key in batch:
+            at_once = keeps_entries and consequences is None and len(batch) > 1
+            if at_once:
+                transaction.writes.put_all(_keys(batch, width), rows.encode_all(batch))
+            for row_and_key in () if at_once else batch:
                 pause_if_due()
                 row, key = row_and_key[:width], _key(row_and_key, width)
                 new_key = rows.key_of(row) if moves else key
@@ -170,7 +173,7 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
             if len(batch) == 1:
                 rows.remove(transaction, _key(batch[0], width))
             else:
-                rows.remove_all(transaction, [_key(row_and_key, width) for row_and_key in batch])
+                rows.remove_all(transaction, batch, _keys(batch, width))
             if consequences is not None:
                 for row_and_key in batch:
                     consequences.deleted(table_id, row_and_key[:width])
@@ -218,6 +221,11 @@ def merged_twice() -> CardinalityError:
 def _key(row_and_key: Row, ordinal: int) -> bytes:
     key = row_and_key[ordinal]
     return key if isinstance(key, bytes) else unreachable("a changed row has its key")
+
+
+def _keys(batch: Sequence[Row], ordinal: int) -> list[bytes]:
+    keys = [key for row in batch if type(key := row[ordinal]) is bytes]
+    return keys if len(keys) == len(batch) else unreachable("changed rows have their keys")
 
 
 def microseconds(now: datetime) -> int:

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
-from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError, PrerequisiteStateError
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.transaction import Transaction
@@ -199,10 +198,8 @@ def create_table_as(node: plan.CreateTableAs, source: Batches) -> Execute:
         row_id = rows.row_ids(transaction, microseconds(context.now))
         count = 0
         for batch in source(context):
-            for row in batch:
-                pause_if_due()
-                rows.insert_at(transaction, row_id(count), row)
-                count += 1
+            rows.insert_all(transaction, batch, list(map(row_id, range(count, count + len(batch)))))
+            count += len(batch)
         return Completion(f"SELECT {count}", count)
 
     return without_rows(run)

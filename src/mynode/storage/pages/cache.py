@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from threading import Lock
 from typing import Final
 
-from mynode.base.limits import MIB
-from mynode.storage.nodes import Inner, Leaf, Location, Node, NodeSource, Packed, Ref
+from mynode.base.limits import KIB, MIB
+from mynode.storage.nodes import RECORD_BYTES, Inner, Leaf, Location, Node, NodeSource, Packed, Ref
 from mynode.storage.pages.format import PAGE_BYTES, decode_node, decode_packed, pages_of
 from mynode.storage.pages.page_file import PageFile
 
-_LEAF_RECORD_BYTES: Final = 200
 _CHILD_BYTES: Final = 150
-"""Measured: the memory that Python's objects for a record or a child take besides the content."""
+"""Measured: the memory that Python's objects for a child take besides the content."""
+_USUAL_LEAF_BYTES: Final = 16 * KIB
 MISSES_PER_ADMISSION: Final = 32
 _LIMIT_BYTES_PER_VISITOR: Final = 4 * MIB
 
@@ -22,7 +22,7 @@ _LIMIT_BYTES_PER_VISITOR: Final = 4 * MIB
 def memory_bytes(node: Node) -> int:
     """About how many bytes of memory a clean node takes. A packed leaf counts in full, as it may be unpacked."""
     assert node.location is not None
-    each = _LEAF_RECORD_BYTES if isinstance(node, Leaf) else _CHILD_BYTES
+    each = RECORD_BYTES if isinstance(node, Leaf) else _CHILD_BYTES
     return node.location.pages * PAGE_BYTES + each * node.fill()
 
 
@@ -41,8 +41,9 @@ class NodeCache(NodeSource):
     | C is used                | C     | B D   |
     | E is read: B is evicted  | C E   | D     |
 
-    Two more rules make random keys cheap in a tree that is much larger than the cache:
+    Three more rules are for a tree that is much larger than the cache:
 
+    - One scan fills at most about half of the cache. It frees each further leaf as soon as it has passed it.
     - Inner nodes are evicted only if they take more than half of the room, so a key costs one read of the file.
     - Once the cache is three quarters full, a packed leaf is only a **visitor**: it waits in a short queue, which does
       not count towards `bytes`, and enters if it is used again meanwhile (after 2Q, Johnson and Shasha 1994). One in
@@ -60,6 +61,7 @@ class NodeCache(NodeSource):
     def __init__(self, file: PageFile, limit_bytes: int) -> None:
         super().__init__()
         self.limit_bytes = limit_bytes
+        self.scanned_nodes = limit_bytes // 2 // _USUAL_LEAF_BYTES
         self.bytes = 0
         self.misses = 0
         """How many nodes have been read from the file so far."""

@@ -269,8 +269,10 @@ def written(item: LongValue | Node) -> Location:
 
 def encode_leaf(leaf: Leaf) -> tuple[bytes, bool]:
     """The leaf's content in the file, and whether it has tombstones."""
+    if (packed := leaf.packed) is not None and packed.has_tombstones is not None:
+        return packed.content, packed.has_tombstones
     long = [(key, written(value).ref, value.length) for key, value in sorted(leaf.long.items())] if leaf.long else []
-    keys, records = (leaf.keys, leaf.records) if (packed := leaf.packed) is None else packed.decode()
+    keys, records = (leaf.keys, leaf.records) if packed is None else packed.decode()
     return _encode((keys, records, long)), None in map(itemgetter(1), records)
 
 

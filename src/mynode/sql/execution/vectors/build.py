@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Sequence, Set
 from itertools import repeat
 from typing import Any, Final, Protocol
 
@@ -13,6 +13,7 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
+from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import lookup_joined
 from mynode.sql.execution.scan import Limits
@@ -52,7 +53,7 @@ class RowBuilder(Protocol):
     def limits(self, node: plan.Scan) -> Limits:
         """The range of keys that a scan reads."""
 
-    def measured(self, operator: Callable[[ExecutionContext], Iterator[Any]], node: plan.QueryNode) -> Any:
+    def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
 
 
