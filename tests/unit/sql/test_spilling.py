@@ -103,3 +103,35 @@ def test_the_file_is_closed_if_the_statement_ends_early(database, sql):
     with spilling(6_000, file_bytes=3_000) as disk, pytest.raises(TemporaryFileLimitError):
         database.rows(sql)
     assert not disk.open_files
+
+
+FAMILY = (
+    "CREATE TABLE parent (id INT PRIMARY KEY)",
+    "CREATE TABLE child (id INT PRIMARY KEY, p INT REFERENCES parent ON UPDATE CASCADE ON DELETE CASCADE, s TEXT)",
+    "CREATE INDEX ON child (p)",
+    "CREATE TABLE seen (n SERIAL PRIMARY KEY, old INT, new INT)",
+    "INSERT INTO parent VALUES (1)",
+    "INSERT INTO child SELECT g, 1, repeat('x', 2000) FROM generate_series(1, 400) g",
+)
+WATCHED = (
+    """CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN INSERT INTO seen (old, new) VALUES (OLD.id * OLD.p, NEW.id * NEW.p); RETURN NULL; END'""",
+    "CREATE TRIGGER note AFTER UPDATE OR DELETE ON child FOR EACH ROW EXECUTE FUNCTION note()",
+)
+
+
+@pytest.mark.parametrize("triggers", [(), WATCHED], ids=["plain", "with triggers"])
+def test_cascades_and_after_triggers_need_not_fit_into_memory(monkeypatch, triggers):
+    database = SqlDatabase()
+    for sql in FAMILY + triggers:
+        database.rows(sql)
+    monkeypatch.setattr("mynode.sql.execution.context.MAX_QUERY_BYTES", 600_000)
+    with spilling(50_000) as disk:
+        database.rows("UPDATE parent SET id = 2")
+        assert database.rows("SELECT count(*) FROM child WHERE p = 2") == [(400,)]
+        database.rows("DELETE FROM parent")
+    assert database.rows("SELECT count(*) FROM child") == [(0,)]
+    expected = [(id_, 2 * id_) for id_ in range(1, 401)] + [(2 * id_, None) for id_ in range(1, 401)]
+    assert database.rows("SELECT old, new FROM seen ORDER BY n") == (expected if triggers else [])
+    assert disk.created
+    assert not disk.open_files

@@ -11,13 +11,13 @@ For example, `order` refers to `customer` with ON DELETE CASCADE, and `item` ref
         no actions are left         ->  error if an item still refers to order 7
 
 A large statement keeps its notes in the temporary file: those of new rows whose parent does not exist yet, and those of
-deleted parents, which are then handled in portions. Only changed keys of parents must fit into memory, because one can
-take the place of another.
+deleted parents, which are then handled in portions; and the rows that actions change. Only changed keys of
+parents must fit into memory, because one can take the place of another.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from itertools import chain, islice
 from typing import Final, TypeAlias
 
@@ -257,21 +257,24 @@ class Consequences:
     def _change_children(
         self, reference: Reference, action: ReferentialAction, moves: _Moves, table: CascadedTable
     ) -> None:
-        children: list[tuple[bytes, Row]] = []
-        for item in reference.children(self._transaction, moves):
-            self._context.memory.keep([item[1]])  # until the statement ends
-            children.append(item)
+        children, width = Backlog(self._context.memory), len(table.rows.table.columns)
+        for key, row in reference.children(self._transaction, moves):
+            children.append((*row, key))
         if action is ReferentialAction.CASCADE and None in moves.values():
-            routines.cascade(self._context, self, table, reference, [(*child, None) for child in children])
+            routines.cascade(self._context, self, table, reference, ((_key(each), None) for each in children.drain()))
             return
-        changes: list[tuple[bytes, Row, Row]] = []
-        for key, row in children:
-            pause_if_due()
-            changes.append((key, row, self._new_row(reference, action, moves, table, row)))
+        changes = (
+            (_key(each), each[:-1], self._new_row(reference, action, moves, table, each[:-1]))
+            for each in children.drain()
+        )
         if table.rows.table.partition is not None:
-            changes = partitions.move_cascaded(self._context, reference, changes)
+            staying = Backlog(self._context.memory)
+            while portion := list(islice(changes, _PORTION // 16)):
+                for key, old, new in partitions.move_cascaded(self._context, reference, portion):
+                    staying.append((*old, *new, key))
+            changes = ((_key(each), each[:width], each[width:-1]) for each in staying.drain())
         if table.rows.table.triggers:
-            routines.cascade(self._context, self, table, reference, changes)
+            routines.cascade(self._context, self, table, reference, ((key, new) for key, _, new in changes))
         else:
             self._rewrite(table, changes)
         if action is ReferentialAction.SET_DEFAULT:
@@ -302,30 +305,26 @@ class Consequences:
             new[ordinal] = None if new_key is None else new_key[number]
         return tuple(new)
 
-    def _rewrite(self, table: CascadedTable, changes: Sequence[tuple[bytes, Row, Row]]) -> None:
+    def _rewrite(self, table: CascadedTable, changes: Iterator[tuple[bytes, Row, Row]]) -> None:
         """Write changed rows. All are removed from their old keys before any is inserted at its new key."""
-        rows, transaction = table.rows, self._transaction
-        new_rows: list[Row] = []
-        for start in range(0, len(changes), ROWS_PER_BATCH):
-            pause_if_due()
-            new_rows += table.check([new for _, _, new in changes[start : start + ROWS_PER_BATCH]], self._context)
+        rows, transaction, width = table.rows, self._transaction, len(table.rows.table.columns)
         has_key = rows.table.primary_key is not None
-        moved: list[tuple[Row, Row]] = []
-        added = []
-        for (key, old, _), new in zip(changes, new_rows, strict=True):
-            pause_if_due()
-            if has_key and rows.key_of(new) != key:
-                rows.remove(transaction, key)
-                moved.append((old, new))
-                continue
-            added += [(index, new, key) for index in rows.update(transaction, key, new)]
-            self.updated(rows.table.id, key, old, new)
-        for old, new in moved:
-            pause_if_due()
-            self.updated(rows.table.id, rows.insert(transaction, new), old, new)
-        for index, new, key in added:
-            pause_if_due()
-            index.add(transaction, new, key)
+        moved, added = Backlog(self._context.memory), {index: Backlog(self._context.memory) for index in rows.indexes}
+        while batch := list(islice(changes, ROWS_PER_BATCH)):
+            for (key, old, _), new in zip(batch, table.check([new for _, _, new in batch], self._context), strict=True):
+                pause_if_due()
+                if has_key and rows.key_of(new) != key:
+                    rows.remove(transaction, key)
+                    moved.append((*old, *new))
+                    continue
+                for index in rows.update(transaction, key, new):
+                    added[index].append((*new, key))
+                self.updated(rows.table.id, key, old, new)
+        for noted in moved.drain():
+            self.updated(rows.table.id, rows.insert(transaction, noted[width:]), noted[:width], noted[width:])
+        for index, backlog in added.items():
+            for noted in backlog.drain():
+                index.add(transaction, noted[:-1], _key(noted))
 
     def _refuse(self, reference: Reference, moves: Mapping[Row, object]) -> None:
         """Raises `ForeignKeyViolationError` if a row still refers to one of these values."""

@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_NOTICE_CHARS
@@ -28,6 +28,8 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
 from mynode.sql.execution.deferral import Deferral
+from mynode.sql.execution.output import KeptBatches
+from mynode.sql.execution.spool import Backlog
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.syntax import ast
 from mynode.values.types import Row
@@ -111,34 +113,50 @@ def in_use(table: Table) -> ObjectInUseError:
     return ObjectInUseError(f'cannot change "{table.name}" because it is being used by active queries in this session')
 
 
+FireForRow: TypeAlias = Callable[[Row, Row], object]
+"""Takes the old and the new row. One that the event does not have is empty."""
+
+
 class Running:
     """One running statement that calls functions or fires triggers.
 
     Attributes:
-        after_rows, after_statement: the AFTER triggers that wait for its end.
+        after_statement: the AFTER statement triggers that wait for its end.
         begun: the transition tables of each table and event whose BEFORE statement triggers have fired.
     """
 
-    __slots__ = ("activation", "after_rows", "after_statement", "begun")
+    __slots__ = ("_after_rows", "_firings", "activation", "after_statement", "begun")
 
-    def __init__(self, activation: Activation) -> None:
+    def __init__(self, activation: Activation, memory: Memory) -> None:
         self.activation = activation
-        self.after_rows: deque[Callable[[], object]] = deque()
+        self._firings: list[FireForRow] = []
+        self._after_rows = Backlog(memory)
+        """Each begins with its ordinal in `_firings`, and the length of the old row. The two rows follow."""
         self.after_statement: deque[Callable[[], object]] = deque()
         self.begun: dict[tuple[str, str], Any] = {}
 
+    def queue_for(self, fire: FireForRow) -> FireForRow:
+        """A function that has an AFTER trigger fired for a row at the end. The rows wait in the temporary file."""
+        ordinal = len(self._firings)
+        self._firings.append(fire)
+        return lambda old, new: self._after_rows.append((ordinal, len(old), *old, *new))
+
     def finish(self) -> None:
         """Fire the AFTER triggers."""
-        for waiting in (self.after_rows, self.after_statement):
-            while waiting:
-                pause_if_due()
-                waiting.popleft()()
+        while self._after_rows:
+            for noted in self._after_rows.drain():
+                match noted:
+                    case (int(ordinal), int(length), *values):
+                        self._firings[ordinal](tuple(values[:length]), tuple(values[length:]))
+        while self.after_statement:
+            pause_if_due()
+            self.after_statement.popleft()()
 
 
 def running_in(context: ExecutionContext) -> Running:
     """The statement's state. It is created here for expressions outside of plans, such as the arguments of EXECUTE."""
     if context.routines is None:
-        context.routines = Running(Activation(context))
+        context.routines = Running(Activation(context), context.memory)
     return context.routines
 
 
@@ -157,7 +175,7 @@ def with_routines(
     changing = list(tables.used.values()) if isinstance(node, plan.DataPlan | plan.Explain) and not is_query else []
     altering = [node.table] if isinstance(node, plan.AlterTable) and node.table is not None else []
 
-    def to_end(context: ExecutionContext, running: Running, batches: list[list[Row]]) -> Completion:
+    def to_end(context: ExecutionContext, running: Running, batches: KeptBatches) -> Completion:
         activation = running.activation
         if freezes:
             context.before = context.transaction.at_present()
@@ -166,8 +184,7 @@ def with_routines(
         try:
             execution = execute(context)
             while True:
-                batches.append(next(execution))
-                context.memory.keep(batches[-1])
+                batches.add(next(execution))
         except StopIteration as ended:
             completion: Completion = ended.value
             running.finish()
@@ -178,10 +195,10 @@ def with_routines(
     def run(context: ExecutionContext) -> Execution:
         is_outermost = context.routines is None
         activation = Activation(context) if context.routines is None else context.routines.activation
-        running = context.routines = Running(activation)
+        running = context.routines = Running(activation, context.memory)
         own_deferral = Deferral() if context.deferral is None else None
         context.deferral = context.deferral or own_deferral
-        batches: list[list[Row]] = []
+        batches = KeptBatches()
         with _reporting(activation):
             if is_query and not calls_writers:
                 completion = yield from execute(context)

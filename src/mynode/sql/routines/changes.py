@@ -8,7 +8,7 @@ error. As in PostgreSQL, `SET id = id + 1` can therefore collide with the next r
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -24,7 +24,7 @@ from mynode.sql.execution.foreign_keys import CascadedTable, Consequences, Forei
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, row_check
-from mynode.sql.execution.spool import Spool
+from mynode.sql.execution.spool import Backlog, Spool
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines.triggers import Firing
 from mynode.values.records import Record
@@ -224,14 +224,18 @@ def cascade(
     consequences: Consequences,
     table: CascadedTable,
     reference: Reference,
-    changes: Sequence[tuple[bytes, Row, Row | None]],
+    changes: Iterable[tuple[bytes, Row | None]],
 ) -> None:
-    """Carry out the action of a foreign key on a table with triggers. A change has the key, the old and the new row."""
-    if not changes:
+    """Carry out the action of a foreign key on a table with triggers. A change has the key, and the new row if any."""
+    noted, event = Backlog(context.memory), ""
+    for key, new in changes:  # The records are from before the first trigger.
+        noted.append((key, context.transaction.read_again(key), *(new or ())))
+        event = "DELETE" if new is None else "UPDATE"
+    if not event:
         return
     writer = _Writer(table.rows, table.check, consequences, context)
-    records = [context.transaction.read_again(key) for key, _, _ in with_pauses(changes)]
-    firing = Firing(table.rows.table, "DELETE" if changes[0][2] is None else "UPDATE", reference.child_columns, context)
-    for (key, _, new), record in zip(changes, records, strict=True):
-        pause_if_due()
-        writer.change(key, record, new, firing)
+    firing = Firing(table.rows.table, event, reference.child_columns, context)
+    for each in noted.drain():
+        match each:
+            case (bytes(key), bytes() | None as record, *values):
+                writer.change(key, record, tuple(values) or None, firing)

@@ -123,15 +123,16 @@ class Firing:
         assigned: for UPDATE, the ordinals of the columns after SET.
     """
 
-    __slots__ = ("_after", "_before", "_changed", "_context", "_event", "_names", "_running")
+    __slots__ = ("_after", "_before", "_changed", "_context", "_event", "_names")
 
     def __init__(self, table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> None:
         self._event = event
         self._context = context
-        running = self._running = running_in(context)
+        running = running_in(context)
         ready = _triggers(table, event, assigned, context)
         self._before = [each for each in ready if each.trigger.for_each_row and each.trigger.timing != "AFTER"]
-        self._after = [each for each in ready if each.trigger.for_each_row and each.trigger.timing == "AFTER"]
+        after = [each for each in ready if each.trigger.for_each_row and each.trigger.timing == "AFTER"]
+        self._after = [(each, running.queue_for(partial(self._fire_after, each))) for each in after]
         is_first = (table.key, event) not in running.begun
         changed = running.begun.setdefault((table.key, event), _Changed())
         has_tables = any(each.trigger.old_table or each.trigger.new_table for each in ready)
@@ -161,17 +162,23 @@ class Firing:
         context, changed = self._context, self._changed
         if not self._after and changed is None:
             return
-        context.memory.keep([row for row in (old, new) if row is not None])
+        deferral, rows = context.deferral, [row for row in (old, new) if row is not None]
         if changed is not None:
+            context.memory.keep(rows)
             changed.old += [] if old is None else [Record(self._names, old)]
             changed.new += [] if new is None else [Record(self._names, new)]
-        for each in self._after:
-            if each.applies(old, new, context):
-                fire = partial(each.fire, self._event, old, new, changed)
-                if context.deferral is not None and context.deferral.is_deferred(each.trigger):
-                    context.deferral.postpone((each.trigger, fire))
-                else:
-                    self._running.after_rows.append(partial(fire, context))
+        for each, queue in self._after:
+            if not each.applies(old, new, context):
+                continue
+            if deferral is not None and deferral.is_deferred(each.trigger):
+                context.memory.keep(rows)
+                deferral.postpone((each.trigger, partial(each.fire, self._event, old, new, changed)))
+            else:
+                queue(old or (), new or ())
+
+    def _fire_after(self, ready: _Ready, old: Row, new: Row) -> None:
+        rows = None if self._event == "INSERT" else old, None if self._event == "DELETE" else new
+        ready.fire(self._event, *rows, self._changed, self._context)
 
 
 def _triggers(table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> list[_Ready]:
