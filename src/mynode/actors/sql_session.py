@@ -23,6 +23,7 @@ from mynode.base.errors import InvariantViolation, MyNodeError, NoQuorumError, Q
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message
 from mynode.base.pausing import Errand, Pause, paced
+from mynode.machine.commands import FoldCommand, StageCommand
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.session.api import ErrorInfo, StatementReply
@@ -47,6 +48,7 @@ log = structlog.get_logger(__name__)
 
 CLEAN_UP_PATIENCE_S: Final = 1.0
 """How long a statement that was ended early waits for the entry that makes this final."""
+_BULK_COMMANDS: Final = StageCommand, FoldCommand
 _WAITS: Final[Mapping[type, str]] = {
     OpenView: "view_ms",
     OpenFreshView: "view_ms",
@@ -215,6 +217,9 @@ class _Statement:
                 if granted.is_answered:
                     return granted.take()
             case Propose():
+                if isinstance(effect.command, _BULK_COMMANDS):
+                    with self._until_interrupted():
+                        await self._services.errands.keep_pace()
                 if (now := trio.current_time()) >= self._deadline:
                     interruption.request()
                 if interruption.reason is None or effect.is_clean_up:

@@ -133,7 +133,8 @@ class CollectorActor:
         while isinstance(view.tree, OverlaidTree):
             began = trio.current_time()
             view = await self._access.open_view(await self._propose(FoldCommand()))
-            await trio.sleep(trio.current_time() - began)  # Busy followers must not fall behind.
+            await trio.sleep(trio.current_time() - began)  # Statements get half of the time.
+            await self._errands.keep_pace()
         return view
 
     async def _give_up_staged(self) -> None:
@@ -187,6 +188,7 @@ class CollectorActor:
     async def _remove(self, collections: Iterable[Collection]) -> None:
         for collection in collections:
             if collection.ranges or collection.tombstones:
+                await self._errands.keep_pace()
                 await self._propose(CollectCommand(collection))
             else:
                 await trio.sleep(_REST_S)

@@ -71,6 +71,10 @@ _THREADS: Final = 2
 _LIST_PATIENCE_S: Final = 1.0
 LEADERLESS_S: Final = 10.0
 """After this long without a leader, listeners are sent away: other nodes may have notifications for them."""
+_PACE_PATIENCE_S: Final = 1.0
+_EXCUSED_S: Final = 20.0
+"""Bulk work waits that long for a node, and then leaves it behind for this long. So a dead node costs it 5 %."""
+_PACE_POLL_S: Final = 0.005
 _ASK_AGAIN_S: Final = 0.02
 _INBOX: Final = 2 * MAX_PEERS * MAX_SESSIONS
 _NOT_HERE: Final = NotHere()
@@ -150,6 +154,8 @@ class ErrandsActor:
         self._silent: set[NodeId] = set()
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
         self._threads = trio.CapacityLimiter(_THREADS)
+        self._paced: Version = 0
+        self._excused_until: dict[NodeId, float] = {}
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
         backends.locks = backends.blockers = backends.vacuum = wait_for
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
@@ -194,6 +200,27 @@ class ErrandsActor:
             for node in (self._node_id, *self._peers_for(None)):
                 nursery.start_soon(ask, node)
         return answers
+
+    async def keep_pace(self) -> None:
+        """Call this before each entry of bulk work. It waits until the others have applied what came before the last.
+
+        Raft waits only until a majority has stored an entry. So the slowest node would fall further and further behind
+        with applying them, and all its statements would wait for that.
+        """
+        wanted, self._paced = self._paced, self._access.newest_view.version
+
+        async def wait(peer: NodeId) -> None:
+            with trio.move_on_after(_PACE_PATIENCE_S):
+                while isinstance(answer := await self._ask(peer, FindOldest()), Oldest):
+                    if answer.applied >= wanted:
+                        return
+                    await trio.sleep(_PACE_POLL_S)
+            self._excused_until[peer] = trio.current_time() + _EXCUSED_S
+
+        async with trio.open_nursery() as nursery:
+            for peer in self._peers_for(None):
+                if trio.current_time() >= self._excused_until.get(peer, -inf):
+                    nursery.start_soon(wait, peer)
 
     def _peers_for(self, pid: int | None) -> list[NodeId]:
         peers = self._members() if self.is_available() else ()
