@@ -73,13 +73,13 @@ def perform(connection: Connection, name: str, rows: int, width: int) -> None:
 
 
 @contextmanager
-def bystanders(urls: Sequence[str]) -> Iterator[list[float]]:
+def bystanders(urls: Sequence[str], pause_s: float) -> Iterator[list[float]]:
     """Yields a list that gets the duration of each of their statements."""
     waits, done = [0.0], threading.Event()
 
     def stand_by(number: int, url: str) -> None:
         with connected(url) as connection:
-            while not done.wait(0.1):
+            while not done.wait(pause_s):
                 for sql in ("SELECT v FROM other WHERE id = %s", "UPDATE other SET v = v + 1 WHERE id = %s"):
                     began = time.monotonic()
                     connection.execute(sql, (number,))
@@ -137,7 +137,7 @@ def measure(rows: int, options: argparse.Namespace) -> bool:
         print("|---|--:|--:|--:|--:|--:|")
         for name in options.work:
             list(map(take_peak_mib, pids))
-            with bystanders(list(map(url_of, ports))) as waits:
+            with bystanders(list(map(url_of, ports)), options.pause) as waits:
                 began_s, before_s = time.monotonic(), cpu_s(pids)
                 perform(own, name, rows, options.width)
                 took_s, used_s = time.monotonic() - began_s, cpu_s(pids) - before_s
@@ -160,6 +160,7 @@ if __name__ == "__main__":
     parser.add_argument("--rows", type=int, nargs="+", default=[1_000_000])
     parser.add_argument("--width", type=int, default=80, help="characters in each row's text")
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--pause", type=float, default=0.1, help="seconds between the statements of a bystander")
     parser.add_argument("--isolation", default="read committed")
     parser.add_argument("--work", nargs="+", choices=WORK, default=list(WORK), help="later steps need earlier ones")
     parser.add_argument("--postgres", help="the URL of a server on this machine")

@@ -5,12 +5,13 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
+from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError, QueryCanceledError
 from mynode.base.sql_errors import ForeignKeyViolationError, UniqueViolationError
-from mynode.machine.commands import FoldCommand, StageCommand
+from mynode.machine.commands import FoldCommand, StageCommand, TransactionCommand
 from mynode.mvcc import keyspace
 from mynode.relation.index_check import check_indexes
-from mynode.session.api import CancelRequest
+from mynode.session.api import CancelRequest, short_id
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 ROWS = 600
@@ -38,7 +39,8 @@ async def three_nodes(level="serializable"):
         await one.execute("CREATE TABLE t (id INT PRIMARY KEY, u INT UNIQUE, v INT)")
         for client in (one, other):
             await client.execute(f"SET default_transaction_isolation = '{level}'")
-        yield cluster, one, other
+        with trio.fail_after(200):
+            yield cluster, one, other
         for node in cluster.nodes.values():
             await SqlClient(node).execute("SELECT 1 FROM t LIMIT 1")
             assert check_indexes(node.newest_view.value) == []
@@ -250,3 +252,89 @@ async def test_a_staged_write_waits_for_a_row_lock(autojump_clock):
             await other.execute("UPDATE long SET s = 'a'")
             await other.execute("COMMIT")
         assert await one.execute("SELECT left(s, 2), length(s) FROM long") == [("ab", 5001)]
+
+
+async def test_a_unique_index_finds_a_duplicate_in_the_file(autojump_clock):
+    async with three_nodes() as (_, one, _):
+        await one.execute(LOAD)
+        await one.execute(f"UPDATE t SET v = CASE id WHEN {ROWS} THEN 7 ELSE nullif(u % 1000, 0) END")
+        await one.execute("BEGIN")
+        with pytest.raises(UniqueViolationError) as raised:
+            await one.execute("CREATE UNIQUE INDEX ON t (v)")
+        assert raised.value.detail == "Key (v)=(7) is duplicated."
+        for sql in (
+            "ROLLBACK",
+            "BEGIN",
+            "UPDATE t SET v = NULL WHERE id = 1",
+            "CREATE UNIQUE INDEX ON t (v)",
+            "COMMIT",
+        ):
+            await one.execute(sql)
+
+
+async def test_other_nodes_see_the_progress_of_a_commit_and_of_an_index(autojump_clock, monkeypatch):
+    async with three_nodes() as (cluster, one, other):
+        node = cluster.nodes[await cluster.leader() % 3 + 1]
+        staging = at_proposal(monkeypatch, node, StageCommand, 3)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(one.execute, LOAD)
+            await staging.wait()
+            assert await other.execute(
+                "SELECT session, phase, done BETWEEN 1 AND total, total FROM mynode_progress"
+            ) == [(short_id(one.session_id), "committing: replicating writes", True, 2 * ROWS)]
+        monkeypatch.setattr("mynode.relation.index_build.ROWS_INDEXED_AT_ONCE", 100)
+        building = at_proposal(monkeypatch, node, TransactionCommand, 2)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(one.execute, "CREATE INDEX CONCURRENTLY ON t (v)")
+            await building.wait()
+            shown = "relid::regclass::text, command, phase, tuples_done < tuples_total"
+            assert await other.execute(f"SELECT {shown} FROM pg_stat_progress_create_index") == [
+                ("t", "CREATE INDEX", "building index: loading tuples in tree", True)
+            ]
+        assert await other.execute("SELECT * FROM mynode_progress") == []
+
+
+@pytest.mark.parametrize("end", ["cancel", "crash"])
+async def test_a_sort_that_is_ended_leaves_no_file(autojump_clock, monkeypatch, end):
+    files, create, spilled = [], TemporaryFiles.create, trio.Event()
+
+    def watched(self):
+        files.append(create(self))
+        spilled.set()
+        return files[-1]
+
+    async with three_nodes() as (cluster, one, _):
+        victim = await cluster.leader() % 3 + 1
+        monkeypatch.setattr(TemporaryFiles, "create", watched)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(in_vain, one, "SELECT pg_sleep(1) FROM (SELECT generate_series(1, 2000) g ORDER BY g) q")
+            await spilled.wait()
+            assert files[0].size()
+            if end == "cancel":
+                one.connection.submit([CancelRequest(one.session_id, one.sequence)])
+            else:
+                await cluster.crash(victim)
+                nursery.cancel_scope.cancel()
+        if end == "crash":
+            await cluster.start(victim)
+        assert not [name for name in cluster.disks[victim].list() if name.startswith("temporary")]
+        for file in files:
+            with pytest.raises(MyNodeError):
+                file.size()
+
+
+async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch):
+    async with three_nodes() as (cluster, one, _):
+        leader = await cluster.leader()
+        slow = cluster.nodes[(leader + 1) % 3 + 1]
+        apply, lags = slow._state_machine._apply, []
+
+        async def slowly(entries, replies):
+            await trio.sleep(0.1 * len(entries))
+            lags.append(cluster.nodes[leader].newest_view.value.version - slow.newest_view.value.version)
+            await apply(entries, replies)
+
+        monkeypatch.setattr(slow._state_machine, "_apply", slowly)
+        await one.execute(LOAD)
+        assert len(lags) > 10
+        assert max(lags[1:]) <= 3

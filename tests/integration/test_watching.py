@@ -85,3 +85,17 @@ def test_slow_statements_are_logged(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert any("t_pkey" in line for line in found["plan"])
     assert found["ms"] >= 0
     assert "secret" not in log
+
+
+def test_the_progress_of_a_copy(node: str) -> None:
+    query = """SELECT relid::regclass::text, command, bytes_processed, tuples_processed, tuples_excluded, state, query
+        FROM pg_stat_progress_copy JOIN pg_stat_activity USING (pid)"""
+    data = "".join(f"{number}\n" for number in range(10_000, 16_000))
+    with connect(node) as client, connect(node) as other:
+        client.execute("CREATE TABLE copied (id INT)")
+        with client.cursor().copy(sql := "COPY copied FROM STDIN WHERE id > id - id") as copy:
+            copy.write(data)
+            while (seen := other.execute(query).fetchall())[0][2] < len(data):
+                client.pgconn.flush()
+        assert seen == [("copied", "COPY FROM", len(data), pytest.approx(6_000, abs=1_024), 0, "active", sql)]
+        assert other.execute(query).fetchall() == []

@@ -41,6 +41,7 @@ from mynode.mvcc.chunks import Chunk, WriteChunk, aligned, decode_chunk, within
 from mynode.mvcc.history import KEY_AT, NUMBER_BYTES, decode_number, encode_number
 from mynode.mvcc.keyspace import HISTORY, PUBLISHED, STAGED, TABLE_BYTES, after_prefix
 from mynode.storage.nodes import Leaf, Record
+from mynode.storage.pages.sizes import stored_bytes
 from mynode.storage.tree import FAN_OUT, Tree, TreeReader
 
 COUNT_BYTES: Final = 4
@@ -127,6 +128,14 @@ class Overlay:
             keys, values = within(self.read(tree, key[len(self.bounds) :]), low, high)
             yield keys, list(zip(repeat(self.version), values))
 
+    def estimated_bytes(self, tree: Tree, low: bytes, high: bytes) -> int:
+        """About how much of the page file its parts with keys of the range take."""
+        if not self.has_keys(tree, low, high):
+            return 0
+        beyond = self.first_part(tree, high)
+        end = high if beyond is None or beyond[0] >= high else beyond[1] + b"\0"
+        return stored_bytes(tree, self.parts + low, self.parts + end)
+
     def estimated_count(self, tree: TreeReader, low: bytes, high: bytes) -> float:
         """About how many keys it has in the range."""
         if (part := self.first_part(tree, low)) is None or part[0] >= high:
@@ -149,6 +158,12 @@ def overlaid(tree: Tree, overlays: Sequence[Overlay] | None = None) -> Tree:
     """The tree as readers must see it. Give its `overlays` if they are known."""
     overlays = overlays_of(tree) if overlays is None else overlays
     return OverlaidTree(tree, overlays) if overlays else tree
+
+
+def size_of_range(tree: Tree, low: bytes, high: bytes) -> int:
+    """`stored_bytes` of the range, together with what the overlays hold of it."""
+    plain, overlays = without_overlays(tree), tree.overlays if isinstance(tree, OverlaidTree) else ()
+    return stored_bytes(plain, low, high) + sum([overlay.estimated_bytes(plain, low, high) for overlay in overlays])
 
 
 def without_overlays(tree: Tree) -> Tree:

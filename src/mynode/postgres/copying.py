@@ -18,6 +18,7 @@ from typing import Final
 
 from mynode.base.errors import ProtocolViolationError, QueryCanceledError
 from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
+from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
@@ -32,12 +33,14 @@ from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
-from mynode.values.sizes import has_long_value
+from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import Category
 
 ROWS_AT_ONCE: Final = 1_024
 _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
+_HEADER_BYTES: Final = 5
+"""What a message has besides its data."""
 _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 """While the client sends data, its transaction is not idle."""
 DEFER_REFERENCES: Final = "SET CONSTRAINTS FOR COPY DEFERRED"
@@ -68,10 +71,26 @@ class Copying:
             raise StatementFailed(ErrorInfo.of(error)) from error
         if not isinstance(copy, ast.Copy):
             raise ProtocolViolationError("not a COPY statement")
-        count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
-        if copy.is_from and is_last:
-            await self._session.end_implicit(commits=True)
+        self._session.copy = CopyProgress(sql[:LONG_BYTES], copy.is_from, await self._oid(copy))
+        try:
+            count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
+            if copy.is_from and is_last:
+                await self._session.end_implicit(commits=True)
+        finally:
+            self._session.copy = None
         self._exchange.replies += replies.command_complete(f"COPY {count}")
+
+    async def _oid(self, copy: ast.Copy) -> int:
+        """That of the table; 0 if there is none."""
+        if copy.table is None:
+            return 0
+        self._session.start("SELECT pg_catalog.to_regclass($1)::pg_catalog.oid", (_table(copy),))
+        oid = (await self._session.next_reply()).rows[0][0]
+        return oid if isinstance(oid, int) else 0
+
+    def _advance(self, more_bytes: int, rows: int, excluded: int = 0) -> None:
+        if (copy := self._session.copy) is not None:
+            self._session.copy = replace(copy, size_bytes=copy.size_bytes + more_bytes, rows=rows, excluded=excluded)
 
     async def _select(self, copy: ast.Copy) -> str:
         """See `select_of`."""
@@ -100,10 +119,12 @@ class Copying:
                 if first and not is_binary:
                     out.replies += replies.copy_data(first)
                     first = b""
-            rows = reply.rows
+            rows, sent_bytes = reply.rows, 0
             if has_long_value(rows):
+                sent_bytes = estimated_bytes(rows)
                 await send_long(out, b"d", partial(writer.long_row, first, encoded(encoders, rows[0])))
                 first, rows = b"", ()
+            start = len(out.replies)
             by_column = list(map(column_texts, encoders, zip(*rows, strict=True))) if not is_binary else []
             if (lines := writer.plain_rows(by_column)) is not None:
                 out.replies += copy_data(lines)
@@ -112,6 +133,7 @@ class Copying:
                 out.replies += replies.copy_data(first + writer.row(values))
                 first = b""
             count += len(reply.rows)
+            self._advance(sent_bytes + len(out.replies) - start - _HEADER_BYTES * len(rows), count)
             if reply.is_final:
                 break
             await out.flush_if_large()
@@ -144,7 +166,9 @@ class Copying:
         self._exchange.replies += replies.copy_in(len(columns), is_binary=is_binary)
         while (data := await self._next_data()) is not None:
             await insert.take(data)
+            self._advance(len(data), insert.count, insert.excluded)
         count = await insert.end()
+        self._advance(0, count, insert.excluded)
         if is_atomic:
             await session.run(CHECK_REFERENCES)
         return count
@@ -175,6 +199,9 @@ class Copying:
 class _Insert:
     """Inserts the rows of a COPY FROM into the table.
 
+    Attributes:
+        count, excluded: how many rows were inserted so far, and how many the condition has left out.
+
     Invariant: `_waiting` contains less than `MAX_APPEND_BYTES`, apart from the rows of the last piece of data.
     """
 
@@ -190,7 +217,7 @@ class _Insert:
         self._lines: list[int] = []
         """The line on which each of them ends."""
         self._waiting_bytes = 0
-        self._count = 0
+        self.count = self.excluded = 0
 
     async def check_condition(self) -> None:
         """Raises `StatementFailed` if the condition is invalid."""
@@ -220,7 +247,7 @@ class _Insert:
         await self._take_rows()
         while self._waiting:
             await self._insert()
-        return self._count
+        return self.count
 
     async def _take_rows(self) -> None:
         try:
@@ -262,7 +289,8 @@ class _Insert:
             )
             raise self._failed(failed.error, line, column) from None
         del self._waiting[: completion.runs], self._lines[: completion.runs]
-        self._count += completion.rows_affected
+        self.count += completion.rows_affected
+        self.excluded += completion.runs - completion.rows_affected
         self._waiting_bytes = 0
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:

@@ -27,6 +27,7 @@ import structlog
 
 from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.errors import QueryCanceledError, ShuttingDownError
+from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import NoActiveTransactionError, SqlError
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
@@ -108,6 +109,9 @@ class PostgresSession:
         self.connection.on_signal, self.connection.client_host = self._on_signal, client_host
         self.driver_statements: DriverStatements = tuple
         self.connection.driver_statements = self._list_statements
+        self.copy: CopyProgress | None = None
+        """How far its COPY is, while one runs."""
+        self.connection.copying = lambda: self.copy
         self.is_listening = False
         self.has_signals = False
         """Whether the session has ever sent a signal. Most never do."""

@@ -35,6 +35,7 @@ from typing import Final
 
 from mynode.base.limits import MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
@@ -43,6 +44,9 @@ from mynode.relation.indexes import IndexEntries, entries_of
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
 
+SCANNING: Final = "building index: scanning table"
+LOADING: Final = "building index: loading tuples in tree"
+"""The phases of a build, with PostgreSQL's names."""
 _MOST_BYTES: Final = MAX_TRANSACTION_BYTES // 4
 
 
@@ -103,7 +107,7 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
     rows, entries = TableRows(table), entries_of(table, table.indexes[-1])
     is_sorted = entries.is_plain and draft.is_unique
     target, count = transaction.writes.sibling() if is_sorted else transaction.writes, 0
-    for keys, records in rows.batches(transaction):
+    for keys, records in rows.batches(transaction, SCANNING, entries.index.id):
         count += len(keys)
         if online and (count > ROWS_INDEXED_AT_ONCE or target.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
@@ -123,7 +127,10 @@ def _add_in_order(transaction: Transaction, rows: TableRows, entries: IndexEntri
 
     In this order, duplicates are neighbours. In the order of the rows, each entry would need a search in the file.
     """
+    done = 0
     for longer, values in sorter.chunks(entries.prefix, None) or ():
+        report(Progress(LOADING, done, len(sorter), rows.table.id, entries.index.id))
+        done += len(longer)
         pause_if_due()
         row_keys = list(filter(None, values))
         keys = list(map(bytes.removesuffix, longer, row_keys))

@@ -13,6 +13,7 @@ from typing import Final
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.decoded import Decoder
 from mynode.mvcc.locks import FOR_KEY_SHARE
@@ -205,11 +206,16 @@ class TableRows:
             for each in self.indexes
         )
 
-    def batches(self, transaction: Transaction) -> Iterator[tuple[list[bytes], list[bytes]]]:
-        """The keys and records of all rows, with pauses."""
+    def batches(
+        self, transaction: Transaction, phase: str, index_id: int = 0
+    ) -> Iterator[tuple[list[bytes], list[bytes]]]:
+        """The keys and records of all rows, with pauses. They count as the progress of this phase."""
+        done, total = 0, round(transaction.view.tree.estimated_count(self.low, self.high))
         for run in transaction.scan_runs(self.low, self.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
+            report(Progress(phase, done, total and max(total, done), self.table.id, index_id))
             pause_if_due()
             if run[0]:
+                done += len(run[0])
                 yield run
 
     def read_again(self, transaction: Transaction, key: bytes) -> Row:

@@ -82,6 +82,11 @@ class StatementRequest(Frozen):
     at_start: bool = False
 
 
+def short_id(session: SessionId) -> str:
+    """Enough of a session's id for its client to recognize it, but too little for anybody to use it."""
+    return session[:4].hex()
+
+
 DriverStatements: TypeAlias = Callable[[], Iterable[tuple[str, str, tuple[int, ...]]]]
 """Lists the statements that a driver has prepared in PostgreSQL's protocol: name, text and oids of parameters."""
 

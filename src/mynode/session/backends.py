@@ -8,13 +8,14 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.errors import QueryCanceledError, ShuttingDownError
-from mynode.base.ids import NodeId, Version
+from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.pausing import Errand
+from mynode.base.progress import CopyProgress, Progress
 from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.notifications import Channel, Notification, notify
-from mynode.session.api import DriverStatements, TransactionStatus
+from mynode.session.api import DriverStatements, TransactionStatus, short_id
 from mynode.session.listeners import Listener, Listeners, SendSignal
 from mynode.session.signals import Signal
 from mynode.session.statistics import Statistics
@@ -132,6 +133,9 @@ class Backend:
         roll_back: requests the end of its transaction. The session's actor sets these five.
         send: queues a signal for the client.
         began, client_host: when the session began, and where its client is.
+        session: the id by which its client knows it.
+        progress: what the running statement has last reported.
+        copying: returns the COPY that its connection carries out, if any.
         secret: that of its connection, for cancel requests.
     """
 
@@ -153,6 +157,9 @@ class Backend:
         self.client_host = ""
         self.secret: int | None = None
         self.driver_statements: DriverStatements = tuple
+        self.session: SessionId = b""
+        self.progress: Progress | None = None
+        self.copying: Callable[[], CopyProgress | None] = _nothing
 
     def all_upgraded(self) -> bool:
         """See `Backends`."""
@@ -202,6 +209,12 @@ class Backend:
 
     # --- pg_stat_activity ---------------------------------------------------------------------------------------------
 
+    def note_progress(self, progress: Progress) -> None:
+        """See `base.progress`. The commit of a statement that has built an index counts as part of the build."""
+        if not progress.table and (last := self.progress) is not None:
+            progress = replace(progress, table=last.table, index=last.index)
+        self.progress = progress
+
     def row(self, now: datetime, query_chars: int) -> BackendRow:
         """The session's row."""
         data = self._data
@@ -215,6 +228,8 @@ class Backend:
             in_transaction_since = in_transaction_since or started
         elif started is not None:
             changed = started + timedelta(seconds=self.took_s)
+        copy, progress = self.copying(), self.progress if self.is_running else None
+        sql = self.sql if copy is None else copy.sql
         return BackendRow(
             pid=self.pid,
             datname=data.database,
@@ -227,9 +242,12 @@ class Backend:
             state_change=_us(changed),
             wait_event_type=wait[0],
             wait_event=wait[1],
-            state=state,
-            query=self._backends.statistics.counts_of(self.sql).text[:query_chars],
+            state=state if copy is None else "active",
+            query=self._backends.statistics.counts_of(sql).text[:query_chars],
             held_bytes=0 if self._listener is None else self._listener.held_bytes,
+            session="" if progress is None else short_id(self.session),
+            progress=progress,
+            copy=copy and replace(copy, sql=""),
         )
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:

@@ -23,11 +23,13 @@ from typing import Final
 from mynode.base.errors import NodeBusyError, NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import Version
 from mynode.base.limits import INDEX_BATCH_ROWS
+from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import DeadlockError, SqlError, UndefinedObjectError
 from mynode.machine.outcomes import Committed, Refused
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, changes_catalog, current_table, read_catalog
 from mynode.relation.index_build import (
+    LOADING,
     IndexTooBigError,
     add_batch,
     add_index,
@@ -37,6 +39,8 @@ from mynode.relation.index_build import (
     progress,
     unfinished,
 )
+from mynode.relation.keys import ABOVE, index_prefix
+from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
 from mynode.relation.sorted_run import SortedRun
 from mynode.session.api import Completion
@@ -117,6 +121,10 @@ class IndexBuild:
         once the drop is committed.
         """
         low, run = progress(transaction, table, index), self._run
+        count, rows, prefix = transaction.view.tree.estimated_count, TableRows(table), index_prefix(table.id, index.id)
+        total = round(count(rows.low, rows.high))
+        done = count(rows.low, low) if index.is_inverted else count(prefix, prefix + ABOVE)
+        report(Progress(LOADING, min(round(done), total), total, table.id, index.id))
         if (
             not index.deferrable and not index.is_exclusion
         ):  # A sorted run would not find duplicates, because their entries differ.

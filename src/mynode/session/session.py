@@ -17,6 +17,7 @@ from typing import Final
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
 from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
+from mynode.base.progress import report_to
 from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
@@ -171,7 +172,7 @@ class Session:
     def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
         """Count the statement that has begun. `sqlstate` is its error code, if it failed."""
         backend, statistics = self.data.backend, self._registry.statistics
-        backend.is_running, backend.took_s = False, seconds
+        backend.is_running, backend.took_s, backend.progress = False, seconds, None
         statistics.add(counts or statistics.counts_of(backend.sql), seconds, rows, sqlstate)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
@@ -218,6 +219,7 @@ class Session:
                 view = yield from open_view(OpenView(request.floor))
                 data.take_defaults(view, self._engine.catalog(view))
             data.set_variables()
+            report_to(data.backend.note_progress)
             data.locks.timeout_ms = data.state.settings.lock_timeout_ms
             if (timeout_ms := data.timeout_ms) is not None:
                 yield Limit(timeout_ms)

@@ -143,6 +143,7 @@ class Incoming:
     transaction, `copy_from_atomic_enabled` can be off; then the rows before the error are committed.
 
     Attributes:
+        count: how many rows were inserted so far.
         warning: what is probably wrong with the file, although it was loaded.
     """
 
@@ -159,7 +160,7 @@ class Incoming:
         self._is_file = is_file
         self._layout: Layout | None = None
         self._dates = DateOrder(())
-        self._count = 0
+        self.count = 0
 
     @classmethod
     async def begin(cls, session: Session, copy: ast.Copy, *, is_file: bool = False) -> Incoming:
@@ -221,7 +222,7 @@ class Incoming:
                 self.warning = f"line {doubt.line}: {doubt.error.message}, and was read month first"
         if self._is_own_transaction:
             await self._session.commit()
-        return self._count
+        return self.count
 
     async def _insert_rows(self) -> None:
         rows: list[Fields] = []
@@ -248,7 +249,7 @@ class Incoming:
             self._explain(error, lines[done], rows[done])
             raise
         self._refuse(unreadable)
-        self._count += repetition.result.rows_affected
+        self.count += repetition.result.rows_affected
 
     def _refuse(self, problem: Problem | None) -> None:
         if problem is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import islice
-from typing import TextIO
+from typing import Final, TextIO
 
 import trio
 from rich.table import Table
@@ -19,6 +19,8 @@ from mynode.shell.tables import ROWS_PER_PART, make_console, record_parts, table
 from mynode.shell.values import visible
 from mynode.sql.syntax.caret import caret
 
+_ERASE_LINE: Final = "\r\x1b[K"
+
 
 class Printer:
     """Prints results, errors and notes.
@@ -27,6 +29,7 @@ class Printer:
         format: the format of results. Only `table` also shows command tags; the others are for programs.
         is_expanded: show each column on its own line instead of tables.
         formulas: sees every cell that the shell writes as CSV.
+        shows_status: whether errors go to a terminal that can erase a line.
     """
 
     def __init__(self, output: TextIO, errors: TextIO, *, output_format: Format, for_spreadsheet: bool = False) -> None:
@@ -36,6 +39,15 @@ class Printer:
         self._output = output
         self._console = make_console(output)
         self._errors = make_console(errors)
+        self.shows_status = errors.isatty() and not self._errors.is_dumb_terminal
+        self._has_status = False
+
+    def status(self, text: str) -> None:
+        """Replace the line about running work; an empty text erases it. Erase it before printing anything else."""
+        if self.shows_status and (text or self._has_status):
+            self._errors.file.write(f"{_ERASE_LINE}{visible(text)[: self._errors.width - 1]}")
+            self._errors.file.flush()
+            self._has_status = bool(text)
 
     async def result(self, result: Result) -> None:
         """Print the result in parts, between which printing can be cancelled."""

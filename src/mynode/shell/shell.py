@@ -25,6 +25,7 @@ from mynode.shell.copying import (
 )
 from mynode.shell.meta_commands import run_command
 from mynode.shell.printer import Printer
+from mynode.shell.progress import progress_text, showing_progress
 from mynode.shell.refusals import Refusals
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
@@ -102,9 +103,9 @@ class Shell:
             return True
 
         async def take() -> None:
-            await incoming.take(data.text.encode())
+            await self._feed(incoming, data.text.encode())
             if data.is_last:
-                self._ended_copy(await incoming.end())
+                await self._end_copy(incoming)
 
         went_well = await self._guarded(data.sql, take)
         if data.is_last or not went_well:
@@ -114,7 +115,8 @@ class Shell:
     async def _run_statement(self, sql: str) -> None:
         copy = copy_statement(sql)
         if copy is None:
-            result = await self._execute(sql)
+            async with showing_progress(self.client, self.session, self.printer):
+                result = await self._execute(sql)
             self.last_tag = result.tag
             await self.printer.result(result)
             if self.shows_trace and is_traced(result.tag):
@@ -143,8 +145,8 @@ class Shell:
                 incoming = await Incoming.begin(self.session, copy, is_file=True)
                 async with incoming.all_or_nothing():
                     for data in chain([first], pieces):
-                        await incoming.take(data)
-            self._ended_copy(await incoming.end())
+                        await self._feed(incoming, data)
+            await self._end_copy(incoming)
             if incoming.warning is not None:
                 self.printer.error_note(f"WARNING:  {incoming.warning}")
             return
@@ -153,6 +155,15 @@ class Shell:
             path.write_bytes(data)
         except OSError as error:
             raise ConfigError(f"cannot write {path}: {error.strerror}") from error
+        self._ended_copy(count)
+
+    async def _feed(self, incoming: Incoming, data: bytes) -> None:
+        await incoming.take(data)
+        self.printer.status(progress_text("rows copied", incoming.count, None))
+
+    async def _end_copy(self, incoming: Incoming) -> None:
+        async with showing_progress(self.client, self.session, self.printer):
+            count = await incoming.end()
         self._ended_copy(count)
 
     def _ended_copy(self, count: int) -> None:
@@ -184,6 +195,7 @@ class Shell:
     def failed(self, error: MyNodeError, sql: str = "") -> bool:
         """Print the error of a statement or command. Returns False, for the caller to pass on."""
         self.failure = error
+        self.printer.status("")
         if self.refusals is None or not self.refusals.add(error, sql):
             self.printer.error(error, sql)
         return False

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, groupby
+from math import ceil
 from typing import Final
 
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError
@@ -24,11 +25,13 @@ from mynode.base.limits import (
     STAGED_ENTRY_WRITES,
     UNSTAGED_WRITES,
 )
+from mynode.base.progress import Progress, report
 from mynode.machine.commands import FoldCommand, PartCommand, StageCommand, Staged
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.mvcc.chunks import WriteChunk, divided, gathered
 from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
-from mynode.mvcc.overlay import published_key
+from mynode.mvcc.overlay import overlays_of
+from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write, WriteSet, encoded_bytes
 from mynode.transactions.effects import OpenView, Steps, open_view, propose_command
 from mynode.values.portions import portions
@@ -46,9 +49,11 @@ def needs_staging(writes: WriteSet) -> bool:
 
 def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     """Stage the rows and index entries. An outcome means that this failed; so does an error."""
-    staging = entries = 0
+    staging = entries = done = 0
     found = _portions(writes.chunks(ROWS, COUNTERS) or (), min(STAGED_ENTRY_BYTES, writes.room_bytes))
     for portion in chain.from_iterable(map(_in_pieces, found)):
+        report(Progress("committing: replicating writes", done, max(done, len(writes))))
+        done += len(portion[0])
         outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, portion))
         if not isinstance(outcome, Committed):
             return outcome
@@ -91,8 +96,17 @@ def fold(version: Version) -> Steps[None]:
     It is committed, so whatever ends this early is not an error. The leader's collector then does the rest.
     """
     with suppress(MyNodeError):
-        while (yield from open_view(OpenView(version))).tree.get(published_key(version)) is not None:
+        total = 0
+        while left := _unfolded((yield from open_view(OpenView(version))), version):
+            total = max(total, left)
+            report(Progress("committed: moving writes into place", total - left, total))
             yield from propose_command(FoldCommand())
+
+
+def _unfolded(view: ReadView, version: Version) -> int:
+    """About how many writes of this transaction are not folded yet; 0 only if none is left."""
+    own = [overlay for overlay in overlays_of(view.tree) if overlay.version == version]
+    return sum([ceil(overlay.estimated_count(view.tree, ROWS, COUNTERS)) for overlay in own])
 
 
 def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcome]:

@@ -9,7 +9,7 @@ from decimal import Decimal
 import msgpack
 import pytest
 
-from mynode.values.packing import pack_value, unpack_value
+from mynode.values.packing import pack, pack_rows, pack_value, unpack_value
 from mynode.values.types import Value
 
 
@@ -65,3 +65,20 @@ def test_what_cannot_be_packed() -> None:
         msgpack.packb([object()], default=pack_value)
     with pytest.raises(OverflowError):
         msgpack.packb([2**64], default=pack_value)
+
+
+@pytest.mark.parametrize(
+    "column",
+    [
+        [0, -33, 128, 2**63 - 1, -(2**63), None, True],
+        [0.1, float("inf"), -0.0],
+        ["", "ä" * 40, b"", b"\0" * 300],
+        [Decimal("-1.50"), Decimal("NaN"), Decimal("-Infinity"), Decimal("1" * 300)],
+        [Decimal("1E-7"), Decimal("0E-8"), Decimal("1.5")],
+        [None, Decimal("1.5")],
+        [date(1, 1, 1), None],
+        [datetime(1970, 1, 1, tzinfo=UTC), uuid.UUID(int=1), None],
+    ],
+)
+def test_columns_are_packed_to_the_same_bytes_as_rows(column) -> None:
+    assert pack_rows([column, range(len(column))]) == [pack((value, at)) for at, value in enumerate(column)]

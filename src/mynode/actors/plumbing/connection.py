@@ -14,6 +14,7 @@ from mynode.actors.plumbing.ports import Diverted
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import SessionId
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.base.progress import CopyProgress
 from mynode.relation.roles import SUPERUSER
 from mynode.session.api import (
     DriverStatements,
@@ -40,6 +41,7 @@ class Connection(Protocol):
     """The client's IP address, or empty."""
 
     driver_statements: DriverStatements
+    copying: Callable[[], CopyProgress | None]
     """For `pg_prepared_statements`."""
 
     pid: int
@@ -108,6 +110,7 @@ class FrontConnection:
         self._closed = False
         self.client_host = ""
         self.driver_statements: DriverStatements = tuple
+        self.copying: Callable[[], CopyProgress | None] = lambda: None
         self.pid = 0
         self.secret: int | None = None
         self.on_signal: Callable[[Signal], None] | None = None

@@ -17,6 +17,7 @@ from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.base.measures import Measures
+from mynode.base.progress import CopyProgress
 from mynode.base.versions import FORMAT
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
@@ -51,6 +52,9 @@ class ClientConnection(Protocol):
 
     driver_statements: DriverStatements
     """For `pg_prepared_statements`. Set it before the first request."""
+
+    copying: Callable[[], CopyProgress | None]
+    """For `pg_stat_progress_copy`. Set it before the first request."""
 
     pid: int
     """The process id of its newest session."""

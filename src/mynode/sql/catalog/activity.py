@@ -27,7 +27,13 @@ def _activity(context: BackendContext) -> Iterator[Row]:
     events = {lock.pid: ("Lock", _WAIT_EVENTS.get(lock.type, lock.type)) for lock in waits.locks} if waits else {}
     for row in rows:
         role = catalog.roles.get(row.usename)
-        names = (_oid(catalog, row.datname), row.datname, row.pid, None if role is None else role.id, row.usename)
+        names = (
+            database_oid(catalog, row.datname),
+            row.datname,
+            row.pid,
+            None if role is None else role.id,
+            row.usename,
+        )
         times = map(_time, (row.backend_start, row.xact_start, row.query_start, row.state_change))
         wait = (row.wait_event_type or None, row.wait_event or None)
         if waits is not None and row.wait_event_type == "Lock":
@@ -42,7 +48,7 @@ def _locks(context: BackendContext) -> Iterator[Row]:
     listed = backend.locks(ListLocks()) or LockList()
     own, elsewhere = {table.id for table in catalog.tables.values()}, {}
     if any(lock.advisory is None and lock.table not in own for lock in listed.locks):
-        elsewhere = {row.pid: _oid(catalog, row.datname) for row in backend.rows(None, context.present())}
+        elsewhere = {row.pid: database_oid(catalog, row.datname) for row in backend.rows(None, context.present())}
     for lock in listed.locks:
         database = FIRST_DATABASE_OID + catalog.database if lock.table in own else elsewhere.get(lock.pid)
         subject: Row
@@ -55,7 +61,7 @@ def _locks(context: BackendContext) -> Iterator[Row]:
         yield lock.type, *subject, f"{lock.pid}/0", lock.pid, lock.mode, lock.is_granted, False
 
 
-CLUSTER_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterator[Row]]]]] = {
+ACTIVITY_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterator[Row]]]]] = {
     "pg_catalog.pg_stat_activity": (
         "datid datname pid usesysid usename application_name query client_addr backend_start xact_start query_start "
         "state_change wait_event_type wait_event state backend_type",
@@ -69,7 +75,8 @@ CLUSTER_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterato
 """The tables whose rows come from other nodes too: the columns that have values, and what computes these."""
 
 
-def _oid(catalog: Catalog, database: str) -> int:
+def database_oid(catalog: Catalog, database: str) -> int:
+    """The oid of a session's database."""
     return FIRST_DATABASE_OID + (catalog.databases.get(database) or catalog.databases[FIRST_NAME]).id
 
 

@@ -12,6 +12,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     UndefinedTableError,
 )
+from mynode.mvcc.overlay import size_of_range
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
@@ -36,7 +37,6 @@ from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
-from mynode.storage.pages.sizes import stored_bytes
 from mynode.values.types import (
     REGCLASS,
     REGNAMESPACE,
@@ -369,4 +369,4 @@ class CatalogFacts:
 
     def _size(self, prefix: bytes) -> int:
         """What the committed records with this prefix take in the page file."""
-        return stored_bytes(self._transaction.view.tree, prefix, prefix + ABOVE)
+        return size_of_range(self._transaction.view.tree, prefix, prefix + ABOVE)

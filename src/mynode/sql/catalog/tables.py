@@ -25,11 +25,12 @@ from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.access_tables import ACCESS_TABLES
-from mynode.sql.catalog.activity import CLUSTER_TABLES
+from mynode.sql.catalog.activity import ACTIVITY_TABLES
 from mynode.sql.catalog.dependency_tables import DEPENDENCY_TABLES
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.information_schema import INFORMATION_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.catalog.progress import PROGRESS_TABLES
 from mynode.sql.catalog.relation_tables import RELATION_TABLES
 from mynode.sql.catalog.statistics_tables import STATISTICS_TABLES
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
@@ -46,6 +47,7 @@ CURSORS_TABLE: Final = "pg_catalog.pg_cursors"
 PREPARED_TABLE: Final = "pg_catalog.pg_prepared_statements"
 VALUES_TABLE: Final = "pg_catalog.pg_stats"
 _ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
+CLUSTER_TABLES: Final = {**ACTIVITY_TABLES, **PROGRESS_TABLES}
 LIVE_TABLES: Final = frozenset(
     (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, VALUES_TABLE, *CLUSTER_TABLES)
 )

@@ -143,7 +143,7 @@ def _rewriting(
         numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
         count = 1
-        for keys, records in old.batches(transaction):
+        for keys, records in old.batches(transaction, "rewriting table"):
             batch = compute(old.decode_all(records), context)
             batch = [with_numbers(row, counters, context) for row in batch] if counters else batch
             batch = batch if complete is None else complete(batch, context)
@@ -165,7 +165,7 @@ def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alterati
     for foreign_key in after.foreign_keys:
         parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
         references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
-    for _, records in rows.batches(transaction):
+    for _, records in rows.batches(transaction, "checking rows"):
         batch = rows.decode_all(records)
         _refuse_nulls(table, batch, after.not_null)
         for name, test in tests:

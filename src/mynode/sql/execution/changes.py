@@ -12,7 +12,9 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
+from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
@@ -72,6 +74,8 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
                 ids = None if row_id is None else list(map(row_id, range(count, count + len(batch))))
                 keys = rows.insert_all(transaction, batch, ids)
             count += len(batch)
+            if count > ROWS_PER_BATCH:
+                report(Progress("inserting rows", count))
             if consequences is not None:
                 for key, row in zip(keys, batch, strict=True):
                     consequences.inserted(table_id, key, row)
@@ -112,6 +116,8 @@ def update(
         unplaced = Backlog(context.memory)
         for given in source(context):
             count += len(given)
+            if count > ROWS_PER_BATCH:
+                report(Progress("updating rows", count))
             batch = check(given, context)
             at_once = keeps_entries and consequences is None and len(batch) > 1
             if at_once:
@@ -170,6 +176,8 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
         returned = KeptBatches()
         for batch in source(context):
             count += len(batch)
+            if count > ROWS_PER_BATCH:
+                report(Progress("deleting rows", count))
             if len(batch) == 1:
                 rows.remove(transaction, _key(batch[0], width))
             else:

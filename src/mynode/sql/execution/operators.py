@@ -14,9 +14,16 @@ from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql import plan
 from mynode.sql.binding.late import large_objects
-from mynode.sql.catalog.activity import CLUSTER_TABLES
 from mynode.sql.catalog.system_tables import system_tables
-from mynode.sql.catalog.tables import LIVE_TABLES, VALUES_TABLE, completed, live_rows, system_rows, system_rows_with
+from mynode.sql.catalog.tables import (
+    CLUSTER_TABLES,
+    LIVE_TABLES,
+    VALUES_TABLE,
+    completed,
+    live_rows,
+    system_rows,
+    system_rows_with,
+)
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
 from mynode.sql.execution.spool import Spool

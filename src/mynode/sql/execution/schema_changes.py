@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
+from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError, PrerequisiteStateError
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.transaction import Transaction
@@ -200,6 +201,7 @@ def create_table_as(node: plan.CreateTableAs, source: Batches) -> Execute:
         for batch in source(context):
             rows.insert_all(transaction, batch, list(map(row_id, range(count, count + len(batch)))))
             count += len(batch)
+            report(Progress("inserting rows", count))
         return Completion(f"SELECT {count}", count)
 
     return without_rows(run)

@@ -13,6 +13,7 @@ from msgspec import Meta
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_TIME_MS, MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.base.pausing import wait_for
+from mynode.base.progress import CopyProgress, Progress
 from mynode.base.sql_errors import InsufficientPrivilegeError, NumericOutOfRangeError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -34,7 +35,8 @@ _POLL_S: Final = 0.02
 class BackendRow(Frozen):
     """What a node reports about a session. Most fields are columns of `pg_stat_activity`, with '' for NULL.
 
-    `held_bytes` is the size of the notifications that wait for the end of its transaction.
+    `held_bytes` is the size of the notifications that wait for the end of its transaction. `session` is the
+    `short_id` by which its client knows it, if it has `progress`.
     """
 
     pid: Annotated[int, Meta(ge=0, lt=2**31)]
@@ -51,6 +53,9 @@ class BackendRow(Frozen):
     state: str
     query: str
     held_bytes: int
+    session: str = ""
+    progress: Progress | None = None
+    copy: CopyProgress | None = None
 
 
 class Advisory(Protocol):
