@@ -14,7 +14,7 @@ from trio.testing import wait_all_tasks_blocked
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.base.pausing import counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
-from mynode.session.short_statements import ShortStatements
+from mynode.session.short_statements import ShortStatements, ShortSteps
 from mynode.session.statistics import Statistics
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
@@ -25,18 +25,20 @@ COUNT = "SELECT count(*) FROM t"
 def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The statements that the shortcut has answered. Every statement tries it, however the last attempt went."""
     answered: list[str] = []
-    reply = ShortStatements._reply
+    run = ShortStatements.run
 
-    def noted(self: ShortStatements, request: StatementRequest, *others: Any) -> StatementReply:
-        answered.append(request.sql)
-        return reply(self, request, *others)
+    def noted(self: ShortStatements, request: StatementRequest, *others: Any) -> ShortSteps:
+        reply = yield from run(self, request, *others)
+        if reply is not None and reply.error is None:
+            answered.append(request.sql)
+        return reply
 
     def known(self: Statistics, sql: str) -> object:
         counts = self.counts_of(sql)
         counts.detours = 0
         return counts
 
-    monkeypatch.setattr(ShortStatements, "_reply", noted)
+    monkeypatch.setattr(ShortStatements, "run", noted)
     monkeypatch.setattr(Statistics, "known", known)
     return answered
 
