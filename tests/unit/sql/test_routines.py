@@ -140,6 +140,10 @@ def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
     session = database.session()
     assert sqlstate(session, "CREATE FUNCTION f() RETURNS integer RETURN 1") == "0A000"
     assert sqlstate(session, "CREATE TYPE c AS (a integer)") == "0A000"
+    assert sqlstate(session, "CREATE TYPE r AS RANGE (SUBTYPE = time)") == "0A000"
+    assert sqlstate(session, "CREATE CAST (text AS integer) WITH INOUT AS ASSIGNMENT") == "0A000"
+    assert sqlstate(session, "CREATE DOMAIN d AS integer") is None
+    assert sqlstate(session, "CREATE TABLE u (a d[])") == "0A000"
     assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
 
 

@@ -109,6 +109,9 @@ def refusing_new_forms(execute: Execute) -> Execute:
                 context.require_upgrade("foreign keys that set only some of their columns")
             if any(_names_collation(each.text) for each in definitions(catalog)):
                 context.require_upgrade("definitions with collations")
+            columns = (column for table in catalog.tables.values() for column in table.columns)
+            if any(column.domain and column.domain.is_array for column in columns):
+                context.require_upgrade("arrays of domains")
             for single in (type_.element or type_ for type_ in types):
                 if _is_new(single):
                     context.require_upgrade(f"columns of type {single}")

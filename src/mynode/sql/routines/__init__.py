@@ -9,4 +9,5 @@ the rows that were written.
     UPDATE t SET …       changes ─► triggers ─► invocation
 
 `api` lists everything that the engine uses. `activation` holds what all routines of one statement share.
+Operators, casts and the constructors of `range_types` are routines, too. `indexed` runs the functions of an index.
 """

@@ -13,14 +13,16 @@ from mynode.base.sql_errors import (
     InsufficientPrivilegeError,
     InvalidFunctionDefinitionError,
     InvalidObjectDefinitionError,
+    InvalidSchemaNameError,
     UndefinedFunctionError,
     UndefinedObjectError,
     UndefinedTypeError,
 )
 from mynode.relation.catalog import Catalog, new_id, put_object
-from mynode.relation.names import PUBLIC
+from mynode.relation.names import PUBLIC, is_temporary
 from mynode.relation.roles import EXECUTE, OWNERSHIP
 from mynode.relation.routines import Parameter, Routine, TypeReference
+from mynode.relation.schema import Database, UserType
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import current_role, has_privilege
 from mynode.sql.catalog.fixed_tables import built_in_oid
@@ -233,15 +235,23 @@ def _created(statement: OperatorChange, tables: TableNames) -> Routine:
     check_needs(tables)
     homes = (user_type(each, catalog) for each in (*draft.signature, draft.result) if isinstance(each, int))
     function = catalog.routines.get(draft.function) if isinstance(draft.function, int) else None
-    home = next((each[0] for each in homes if each), function.schema if function else PUBLIC)
+    home = next((each[0] for each in homes if each), function.schema if function else _any_schema(catalog))
     return replace(draft, schema=draft.schema or home)
+
+
+def _any_schema(catalog: Catalog) -> str:
+    """A home for a cast that uses nothing but built-in objects."""
+    lasting = [name for name in catalog.schemas if not is_temporary(name)]
+    if not lasting:
+        raise InvalidSchemaNameError("no schema has been selected to create in")
+    return PUBLIC if PUBLIC in lasting else min(lasting)
 
 
 def _check_may_overload(operator: Routine, catalog: Catalog) -> None:
     """It competes with the operators of other roles, whatever their search path is."""
     role = current_role(catalog)
     own = (user_type(each, catalog) for each in operator.signature if isinstance(each, int))
-    owned = (catalog.here, *(each[1] for each in own if each and not each[1].is_domain))
+    owned: list[Database | UserType] = [catalog.here, *(each[1] for each in own if each and not each[1].is_domain)]
     if not any(has_privilege(catalog, role, each, OWNERSHIP) for each in owned):
         raise InsufficientPrivilegeError("must be owner of the database, or of a type of the operator")
 
