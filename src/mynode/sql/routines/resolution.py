@@ -267,7 +267,8 @@ def arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType],
             return referenced_type(reference, catalog)
         if reference in ANY_RANGES:
             single = next(iter(singles), None)
-            return single and DataType(multirange_of(single) if "multi" in PSEUDO_TYPES[reference] else single)
+            is_multi = "multi" in PSEUDO_TYPES[reference]
+            return None if single is None else DataType(multirange_of(single) if is_multi else single)
         element = elements.get(reference in _COMPATIBLE)
         found = element and (array_of(element) if reference in ANY_ARRAYS else element)
         return None if found is None else DataType(found)
