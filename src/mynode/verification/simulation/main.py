@@ -235,7 +235,7 @@ class _Simulation:
                 await self._verify(cluster, nemesis)
             if limit.cancelled_caught:
                 raise SimulationFailed(
-                    f"the cluster does not work {HEAL_TIMEOUT_S:.0f} s after all faults were repaired"
+                    f"{HEAL_TIMEOUT_S:.0f} s after the last repair, the cluster does not work or has staged writes"
                 )
             nursery.cancel_scope.cancel()
         self._judge()
