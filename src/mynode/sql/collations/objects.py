@@ -16,14 +16,14 @@ from mynode.values.types import TEXT, TEXTS, VARCHAR, Collating, SqlType, collat
 
 _FIRST_OID: Final = 12_400
 _NAMES: Final = (
-    *("C.utf8", "C.UTF-8", "unicode", "und-x-icu", "en-x-icu", "de-x-icu", "fr-x-icu", "it-x-icu", "nl-x-icu"),
+    "C.utf8", "C.UTF-8", "unicode", "und-x-icu", "en-x-icu", "de-x-icu", "fr-x-icu", "it-x-icu", "nl-x-icu",
     "pt-x-icu",
     *(
         name
         for locale in ("en_US", "en_GB", "de_DE", "fr_FR", "it_IT", "nl_NL", "pt_PT", "pt_BR")
         for name in (locale, f"{locale}.utf8", f"{locale}.UTF-8", f"{locale.replace('_', '-')}-x-icu")
     ),
-)
+)  # fmt: skip
 """Their oids follow from their order, and are stored. Add names only at the end."""
 
 
