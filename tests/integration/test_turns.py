@@ -25,13 +25,16 @@ class Machine:
     def __init__(self) -> None:
         self.taken = 70 * MIB
         self.most = 0
-        self.untidy = 0
+        self.untidy = self.cached = 0
         self.is_busy = False
-        self.turns = Turns(LIMIT, self, lambda: self.is_busy)
+        self.turns = Turns(LIMIT, self, lambda: self.is_busy, self.drop_caches)
         self.ended: Counter[str] = Counter()
 
     def taken_bytes(self) -> int:
-        return self.taken + self.untidy
+        return self.taken + self.untidy + self.cached
+
+    def drop_caches(self) -> None:
+        self.cached = 0
 
     def tidy(self) -> None:
         self.untidy = 0
@@ -184,3 +187,12 @@ async def test_the_watch_knows_when_the_loop_last_looked_at_the_network(monkeypa
     assert watch.is_busy()
     watch.after_io_wait(0)
     assert not watch.is_busy()
+
+
+@pytest.mark.parametrize(("needs", "step", "left"), [(500, 5, 300), (500, 100, 0), (700, 5, 0)])
+async def test_the_caches_give_way_to_long_values_and_before_a_failure(autojump_clock, needs, step, left) -> None:
+    machine = Machine()
+    machine.cached = 300 * MIB
+    await machine.run("one", needs * MIB, step=step * MIB)
+    assert machine.cached == left * MIB
+    assert machine.most >= needs * MIB

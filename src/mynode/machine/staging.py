@@ -87,7 +87,11 @@ class Staging:
         while self.overlays and count < FOLDED_WRITES and size_bytes < FOLDED_BYTES:
             overlay = self.overlays[0]
             first, last = overlay.first_part(editor, b"") or unreachable("an overlay has a part")
-            keys, values = overlay.read(editor, last)
+            pieces: list[bytes] = []
+            for piece in overlay.pieces(editor, last):
+                pieces.append(piece)
+                yield
+            keys, values = overlay.read(editor, last, pieces)
             chunk = keys, values
             if editor.newest_exceeds(first, last + b"\0", overlay.version - 1):
                 left = [_version(editor, key) < overlay.version for key in keys]

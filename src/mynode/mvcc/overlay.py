@@ -83,15 +83,19 @@ class Overlay:
             return None
         return _value(tree, key)[COUNT_BYTES:], key[len(self.bounds) :]
 
-    def read(self, tree: TreeReader, last: bytes) -> WriteChunk:
-        """The part with this last key."""
+    def read(self, tree: TreeReader, last: bytes, pieces: Sequence[bytes] | None = None) -> WriteChunk:
+        """The part with this last key. Give its `pieces` if they are known."""
         if (chunk := self._kept.get(last)) is None:
             chunk = decode_chunk(encoded := _value(tree, self.parts + last))
-            if pieces := self.piece_keys(tree, last):
-                chunk[1][-1] = b"".join([chunk[1][-1] or b"", *(_value(tree, key) for key in with_pauses(pieces))])
+            if pieces := list(with_pauses(self.pieces(tree, last))) if pieces is None else pieces:
+                chunk[1][-1] = b"".join([chunk[1][-1] or b"", *pieces])
             elif len(encoded) <= 2 * STAGED_PART_BYTES:
                 self._kept = dict([*self._kept.items(), (last, chunk)][-_KEPT_PARTS:])
         return chunk
+
+    def pieces(self, tree: TreeReader, last: bytes) -> Iterator[bytes]:
+        """The further pieces of the value of `last`. Each is read when its turn comes."""
+        return (_value(tree, key) for key in self.piece_keys(tree, last))
 
     def piece_key(self, last: bytes, number: int) -> bytes:
         """Where the piece is stored that the transaction's entry `number` has added to the value of `last`."""

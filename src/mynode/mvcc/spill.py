@@ -150,7 +150,9 @@ class Spill:
         for chunk in gathered(chunks, 8 * _BLOCK_WRITES, 8 * _BLOCK_BYTES):
             for piece in divided(chunk, _BLOCK_WRITES, _BLOCK_BYTES):
                 pause_if_due()
-                yield _Block(file, file.blocks.write(encode_chunk(piece)), piece[0])
+                encoded = encode_chunk(piece)
+                pause_if_due()  # A single value can be long.
+                yield _Block(file, file.blocks.write(encoded), piece[0])
 
     def add(self, savepoints: int, run: Run) -> None:
         """Append the newest run."""

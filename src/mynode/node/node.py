@@ -216,7 +216,7 @@ class Node:
             self.clock, links=self._links, membership=lambda: self.raft.membership, health=self.health
         )
         self._engine = SqlEngine()
-        self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy)
+        self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy, self._checkpointer.drop_cache)
         self._make_transactions()
         self._make_gauges()
         self.front = self._make_front()

@@ -47,6 +47,7 @@ from mynode.sql.engine import SqlEngine
 from mynode.transactions.coordinator import Level, Submission, command_of
 from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
+from mynode.values.sizes import has_long_value
 
 ShortSteps: TypeAlias = Steps[StatementReply | None]
 
@@ -144,6 +145,8 @@ class ShortStatements:
             return None
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
+        if has_long_value((request.parameters,)):
+            return None
         data = self._data
         context, settings = data.context(), data.state.settings
         try:

@@ -524,8 +524,9 @@ class Coordinator:
                 return outcome
         self.locks.release_all(is_committed=isinstance(outcome, Committed) and not outcome.replayed)
         if staged is not None and isinstance(outcome, Committed):
+            count = len(writes)
             writes.close()
-            yield from fold(outcome.version)
+            yield from fold(outcome.version, count)
         return outcome
 
 

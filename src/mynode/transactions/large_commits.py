@@ -90,16 +90,17 @@ def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:
     unreachable("the last attempt returns or raises")
 
 
-def fold(version: Version) -> Steps[None]:
+def fold(version: Version, writes: int) -> Steps[None]:
     """Fold the transaction that was published at this version, so that no client can pile up overlays.
 
     It is committed, so whatever ends this early is not an error. The leader's collector then does the rest.
+    `writes` is about how many it has, for its progress.
     """
     with suppress(MyNodeError):
-        total = 0
+        at_first = 0
         while left := _unfolded((yield from open_view(OpenView(version))), version):
-            total = max(total, left)
-            report(Progress("committed: moving writes into place", total - left, total))
+            at_first = max(at_first, left)
+            report(Progress("committed: moving writes into place", writes - writes * left // at_first, writes))
             yield from propose_command(FoldCommand())
 
 

@@ -19,8 +19,9 @@ from mynode.machine.staging import unpublished
 from mynode.mvcc import keyspace
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import historic_view
-from mynode.mvcc.overlay import OverlaidTree
+from mynode.mvcc.overlay import OverlaidTree, size_of_range
 from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.transaction import Transaction
 from mynode.raft.messages import Entry, EntryKind
 from tests.support.page_engine import memory_engine
 
@@ -156,3 +157,29 @@ def test_a_row_that_is_deleted_before_the_fold_stays_deleted():
     driver.apply(FoldCommand())
     assert driver.machine.view().get(key) is None
     driver.machine.check_invariants()
+
+
+def test_the_old_values_of_deleted_rows_count_towards_the_next_checkpoint():
+    driver, keys = Driver(), [PREFIXES[0] + b"%03d" % number for number in range(200)]
+    driver.commit(tuple((key, b"x" * 2_000) for key in keys))
+    driver.commit(staged=stage(driver, [(key, None) for key in keys]))
+    driver.restart()
+    while isinstance(driver.machine.view().tree, OverlaidTree):
+        driver.apply(FoldCommand())
+    assert driver.engine.unwritten_bytes > 200 * 2_000
+
+
+def test_the_size_of_a_table_includes_what_is_not_folded():
+    driver, table = Driver(), (PREFIXES[0], keyspace.after_prefix(PREFIXES[0]))
+    driver.commit(staged=stage(driver, [(PREFIXES[0] + b"%03d" % number, b"x" * 1_000) for number in range(200)]))
+    assert size_of_range(driver.machine.view().tree, *table) == pytest.approx(200 * 1_000, rel=0.25)
+    assert size_of_range(driver.machine.view().tree, PREFIXES[1], PREFIXES[2]) == 0
+
+
+def test_a_scan_holds_few_long_values_at_once():
+    driver = Driver()
+    for number in range(30):
+        driver.commit(((PREFIXES[0] + b"%03d" % number, b"x" * 400_000),))
+    runs = Transaction(driver.machine.view()).scan_runs(PREFIXES[0], PREFIXES[1], first=256, longest=256)
+    lengths = [len(keys) for keys, _ in runs]
+    assert (sum(lengths), max(lengths)) == (30, 2)

@@ -110,6 +110,10 @@ class CheckpointerActor:
         """The size of the page file."""
         return self._engine.file_bytes()
 
+    def drop_cache(self) -> None:
+        """See `PageEngine.drop_cache`."""
+        self._engine.drop_cache()
+
     def want_compaction(self, version: LogIndex) -> Compaction:
         """Compact thoroughly, once this version is applied. Asking again tells how far that is."""
         if version > self._wanted:

@@ -14,6 +14,9 @@ that has just paused.
 | below the limit                | run in turn      | only the largest runs; the others wait                |
 | above the limit                | run in turn      | the largest fails, one after another until this helps |
 
+The caches give way before any statement fails. They do so early if the process leaps by the size of a long value,
+because a statement copies such a value several times before anybody can step in.
+
 A transaction between two statements holds memory without taking turns, and so does a statement whose client does not
 read its result. If the memory is used up and one of these holds more than any waiting statement, it is ended instead.
 
@@ -48,6 +51,9 @@ PATIENCE_S: Final = 5.0
 BUSY_S: Final = 0.01
 """If the event loop has not served the network for this long, new statements must also wait for a turn."""
 TIDY_INTERVAL_S: Final = 10.0
+LEAP_BYTES: Final = 16 * MIB
+LEAPS_AHEAD: Final = 3
+"""After growing by this much in one turn, the process needs room to do that again so many times."""
 FEW_TURNS: Final = 3
 LOOKS: Final = 3
 """How often the event loop serves the network between two turns. Most short statements need this many rounds."""
@@ -112,6 +118,7 @@ class Turns:
         limit_bytes: how much memory the process may use.
         memory: measures the process; None if that is not possible, and then there is no limit.
         is_busy: whether new statements must wait for a turn.
+        drop_caches: frees what can be read again.
 
     Invariants: while any statement waits, another one has the turn. `_away` holds the seats that use a lot of memory
     and wait for something other than a turn.
@@ -122,8 +129,10 @@ class Turns:
         limit_bytes: int = maxsize,
         memory: ProcessMemory | None = None,
         is_busy: Callable[[], bool] = lambda: False,
+        drop_caches: Callable[[], None] = lambda: None,
     ) -> None:
         self.is_busy = is_busy
+        self._drop_caches = drop_caches
         self._limit_bytes = limit_bytes
         self._short_bytes = limit_bytes - min(MAX_QUERY_BYTES, limit_bytes // 4)
         self._memory = memory
@@ -209,12 +218,15 @@ class Turns:
         return self._taken_bytes >= self._limit_bytes and self._taken_bytes > self._level_bytes
 
     def _look(self) -> None:
-        """Measure the process. If the memory seems to be used up, first return free memory to the system."""
+        """Measure the process. If the memory seems to be used up, first return all spare memory to the system."""
         if self._memory is None:
             return
-        self._taken_bytes = self._memory.taken_bytes()
-        if self._taken_bytes >= self._limit_bytes and trio.current_time() - self._tidied_s > TIDY_INTERVAL_S:
+        before_bytes, self._taken_bytes = self._taken_bytes, self._memory.taken_bytes()
+        leap_bytes = self._taken_bytes - before_bytes if before_bytes else 0
+        needed_bytes = self._taken_bytes + (LEAPS_AHEAD * leap_bytes if leap_bytes >= LEAP_BYTES else 0)
+        if needed_bytes >= self._limit_bytes and trio.current_time() - self._tidied_s > TIDY_INTERVAL_S:
             self._tidied_s = trio.current_time()
+            self._drop_caches()
             self._memory.tidy()
             self._taken_bytes = self._memory.taken_bytes()
         if self._taken_bytes < self._limit_bytes:

@@ -23,6 +23,7 @@ from mynode.base.limits import KIB, MIB
 from mynode.base.pausing import pause_to_clean_up
 
 _PREFIX: Final = "temporary-"
+_WRITTEN_AT_ONCE_BYTES: Final = 4 * MIB
 _FREED_AT_ONCE_BYTES: Final = 16 * MIB
 
 
@@ -78,7 +79,10 @@ class BlockFile:
         block = Block(offset, len(data), google_crc32c.value(data))
         try:
             with _explained():
-                self._opened().write(offset, data)
+                for start in range(0, len(data), _WRITTEN_AT_ONCE_BYTES):
+                    if start:
+                        pause_to_clean_up()
+                    self._opened().write(offset + start, data[start : start + _WRITTEN_AT_ONCE_BYTES])
         except DiskError:
             self.free(block)
             raise

@@ -118,6 +118,13 @@ class NodeCache(NodeSource):
             self._visitors.pop(ref, None)
             self._evict(ref)
 
+    def discard_all(self) -> None:
+        """Forget all nodes, to free their memory."""
+        with self._lock:
+            for nodes in (self, self._old, self._visitors):
+                nodes.clear()
+            self._sweep, self.bytes, self._inner_bytes = iter(()), 0, 0
+
     def _enter(self, ref: Ref, node: Node) -> Node:
         self[ref] = node
         size = memory_bytes(node)

@@ -73,6 +73,10 @@ class PageEngine:
         self.unwritten_bytes = 0
         """About how much was adopted since the last checkpoint began. It is in memory until the next one is written."""
 
+    def drop_cache(self) -> None:
+        """Free the cached nodes, and with them their decoded rows and columns."""
+        self._nodes.discard_all()
+
     def file_bytes(self) -> int:
         """The size of the page file."""
         return self._file.size()
