@@ -33,6 +33,7 @@ from mynode.client.statement import Limit
 from mynode.cluster.admin.progress import Progress
 from mynode.observability.logging import log_warnings_only
 from mynode.session.api import ColumnInfo, Row, Value
+from mynode.shell.contact import answering_nodes
 from mynode.shell.copying import RowWriter, copy_statement
 from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
@@ -42,6 +43,7 @@ _COPY_BYTES: Final = 2 * MIB
 """After this much data, a new COPY begins, so that versions of MyNode without large transactions can load the file."""
 _FIRST_PIECE_BYTES: Final = 8 * KIB
 _PIECE_BYTES: Final = 256 * KIB
+_CONTACT_S: Final = 10.0
 _TIMEOUT_S: Final = 24 * 3600.0
 _SETTINGS: Final = (
     "search_path = public",
@@ -223,6 +225,7 @@ def export(
 
 async def _export(target: str, database: str, path: Path | None, kind: str, formulas: Formulas) -> None:
     async with connect(target, database=database) as client, client.session() as session:
+        await answering_nodes(client, _CONTACT_S)
         for setting in _SETTINGS:
             await session.execute(f"SET {setting}")
         schema = await _read_schema(session)

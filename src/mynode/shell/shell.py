@@ -14,6 +14,7 @@ from trio_util import wait_any
 from mynode.base.errors import ConfigError, ConnectionFailedError, MyNodeError, OutcomeUnknownError, QueryCanceledError
 from mynode.client.client import Client
 from mynode.client.result import Result
+from mynode.shell.contact import answering_nodes
 from mynode.shell.copying import (
     CopyData,
     Incoming,
@@ -231,15 +232,8 @@ class Shell:
         return outcomes[0]
 
     async def require_contact(self) -> int:
-        """The number of nodes that answer a request for their status. Raises `ConnectionFailedError` if none does."""
-        reports = await self.client.status()
-        answering = sum(report.status is not None for report in reports)
-        if not answering:
-            raise ConnectionFailedError(
-                f"no node answers at {', '.join(report.address for report in reports)}",
-                detail=str(reports[0].error),
-                hint="Is the cluster running? If it uses TLS, pass the CA's certificate with --ca.",
-            )
+        """See `answering_nodes`."""
+        answering = await answering_nodes(self.client)
         self._has_contact = True
         return answering
 

@@ -105,6 +105,8 @@ def test_no_node_reachable_is_exit_code_3(mynode: Mynode) -> None:
     code, out, err = mynode("sql", address, "-c", "SELECT 1; SELECT 2")
     assert (code, out) == (3, "")
     assert err.startswith(f"ERROR:  no node answers at {address} (SQLSTATE 08001)\nDETAIL:  ")
+    code, out, err = mynode("export", address)
+    assert (code, out, f"no node answers at {address}" in err) == (3, "", True)
     code, out, _ = mynode("status", address)
     assert code == 3
     assert out.splitlines()[1].split() == [address, "unreachable"]
