@@ -152,6 +152,7 @@ class HistoricView(ReadView):
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
         """Like `Tree.scan_leaves`, at this version."""
         for keys, records in self.tree.scan_leaves(low, high, reverse=reverse):
+            pause_if_due()
             found = [(key, self.record_at(key, record)[1]) for key, record in zip(keys, records, strict=True)]
             yield [key for key, value in found if value is not None], [value for _, value in found if value is not None]
 

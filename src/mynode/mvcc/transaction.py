@@ -320,6 +320,8 @@ def _decoded(
         if len(values) + len(more_values) > longest or (is_part and values):
             yield keys, values
             keys, values = [], []
+        if not more_values:
+            pause_if_due()
         keys += more_keys if all_keys else more_keys[-1:]
         values += more_values
         is_part = 0 < len(more_values) < MIN_FILL  # A leaf with long values comes in parts.

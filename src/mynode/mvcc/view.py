@@ -8,8 +8,10 @@ from operator import itemgetter
 from typing import Any, Final
 
 from mynode.base.ids import Version
+from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.gaps import WORTH_NOTING, Gaps
+from mynode.mvcc.keyspace import is_of_table
 from mynode.storage.tree import Tree
 
 _value_of: Final[Any] = itemgetter(1)
@@ -51,6 +53,8 @@ class ReadView:
             if len(values) < len(keys):
                 deleted += len(keys) - len(values)
                 keys = [key for key, (_, value) in zip(all_keys, records, strict=True) if value is not None]
+            if not values and is_of_table(all_keys[0]):  # Callers pause only after rows, and millions may be deleted.
+                pause_if_due()
             if values and not has_begun:
                 has_begun = True
                 if deleted >= WORTH_NOTING and start is not None:

@@ -97,10 +97,11 @@ def fold(version: Version, writes: int) -> Steps[None]:
     `writes` is about how many it has, for its progress.
     """
     with suppress(MyNodeError):
-        at_first = 0
+        at_first = done = 0
         while left := _unfolded((yield from open_view(OpenView(version))), version):
             at_first = max(at_first, left)
-            report(Progress("committed: moving writes into place", writes - writes * left // at_first, writes))
+            done = max(done, writes - writes * left // at_first)
+            report(Progress("committed: moving writes into place", done, writes))
             yield from propose_command(FoldCommand())
 
 

@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from mynode.base.pausing import counted_turns, paced
 from mynode.machine import staging
 from mynode.machine.commands import (
     CollectCommand,
@@ -17,6 +18,7 @@ from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Committed, Conflicted, Refused
 from mynode.machine.staging import unpublished
 from mynode.mvcc import keyspace
+from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import historic_view
 from mynode.mvcc.overlay import OverlaidTree, size_of_range
@@ -183,3 +185,16 @@ def test_a_scan_holds_few_long_values_at_once():
     runs = Transaction(driver.machine.view()).scan_runs(PREFIXES[0], PREFIXES[1], first=256, longest=256)
     lengths = [len(keys) for keys, _ in runs]
     assert (sum(lengths), max(lengths)) == (30, 2)
+
+
+@pytest.mark.parametrize("decoder", [None, Decoder(RowCache(list, len), list)], ids=["records", "rows"])
+def test_a_scan_pauses_among_deleted_rows(decoder):
+    driver = Driver()
+    driver.commit(tuple((PREFIXES[0] + b"%04d" % number, b"x" if number < 10 else None) for number in range(3_000)))
+
+    def scan():
+        yield from ()
+        list(Transaction(driver.machine.view()).scan_runs(*PREFIXES[:2], first=4, longest=4, decoder=decoder))
+
+    with counted_turns(1):
+        assert len(list(paced(scan()))) > 20
