@@ -99,3 +99,15 @@ def test_the_progress_of_a_copy(node: str) -> None:
                 client.pgconn.flush()
         assert seen == [("copied", "COPY FROM", len(data), pytest.approx(6_000, abs=1_024), 0, "active", sql)]
         assert other.execute(query).fetchall() == []
+
+
+def test_loads_of_a_parallel_restore_do_not_conflict(node: str) -> None:
+    with connect(node) as one, connect(node) as other:
+        one.execute("CREATE TABLE one (id INT); CREATE TABLE other (id INT)")
+        for client, table in ((one, "one"), (other, "other")):
+            client.execute(f"BEGIN; TRUNCATE ONLY {table}")
+            with client.cursor().copy(f"COPY {table} (id) FROM STDIN") as copy:
+                copy.write("1\n")
+        for client in (other, one):
+            client.execute("COMMIT")
+        assert one.execute("TABLE one UNION ALL TABLE other").fetchall() == [(1,), (1,)]

@@ -33,13 +33,15 @@ class CopyProgress(Frozen):
     """A COPY, which a connection carries out in many statements.
 
     Attributes:
-        relation: the oid of its table; 0 for a query.
+        table, schemas: the name of its table, empty for a query, and where to look for it. A query for its oid would
+            make the transaction depend on the whole catalog.
         excluded: the rows that its condition has left out.
     """
 
     sql: str
     is_from: bool
-    relation: _Id
+    table: str
+    schemas: tuple[str, ...]
     size_bytes: _Count = 0
     rows: _Count = 0
     excluded: _Count = 0

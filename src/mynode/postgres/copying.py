@@ -71,7 +71,8 @@ class Copying:
             raise StatementFailed(ErrorInfo.of(error)) from error
         if not isinstance(copy, ast.Copy):
             raise ProtocolViolationError("not a COPY statement")
-        self._session.copy = CopyProgress(sql[:LONG_BYTES], copy.is_from, await self._oid(copy))
+        table, schema = ("", None) if copy.table is None else (copy.table.name, copy.table.schema)
+        self._session.copy = CopyProgress(sql[:LONG_BYTES], copy.is_from, table, () if schema is None else (schema,))
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:
@@ -79,14 +80,6 @@ class Copying:
         finally:
             self._session.copy = None
         self._exchange.replies += replies.command_complete(f"COPY {count}")
-
-    async def _oid(self, copy: ast.Copy) -> int:
-        """That of the table; 0 if there is none."""
-        if copy.table is None:
-            return 0
-        self._session.start("SELECT pg_catalog.to_regclass($1)::pg_catalog.oid", (_table(copy),))
-        oid = (await self._session.next_reply()).rows[0][0]
-        return oid if isinstance(oid, int) else 0
 
     def _advance(self, more_bytes: int, rows: int, excluded: int = 0) -> None:
         if (copy := self._session.copy) is not None:

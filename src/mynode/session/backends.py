@@ -247,7 +247,7 @@ class Backend:
             held_bytes=0 if self._listener is None else self._listener.held_bytes,
             session="" if progress is None else short_id(self.session),
             progress=progress,
-            copy=copy and replace(copy, sql=""),
+            copy=copy and replace(copy, sql="", schemas=copy.schemas or tuple(data.search_path)),
         )
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:

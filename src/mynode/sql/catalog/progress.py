@@ -5,32 +5,38 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import relation_key
 from mynode.sql.catalog.activity import database_oid
-from mynode.sql.catalog.objects import FIRST_ID
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID
 from mynode.sql.functions.backends import BackendContext, BackendRow, may_inspect
 from mynode.values.types import Row
 
 
 def _view(
-    columns: str, details: Callable[[BackendRow], Row | None]
+    columns: str, details: Callable[[BackendRow, Catalog], Row | None]
 ) -> tuple[str, Callable[[BackendContext], Iterator[Row]]]:
     """A view with a row for each session that has `details`. As in PostgreSQL, they are hidden from other users."""
 
     def rows(context: BackendContext) -> Iterator[Row]:
         catalog = context.unrecorded_catalog()
         for row in context.backend().rows(None, context.present()):
-            if (found := details(row)) is not None:
+            if (found := details(row, catalog)) is not None:
                 shown = found if may_inspect(catalog, row.usename) else (None,) * len(found)
                 yield row.pid, database_oid(catalog, row.datname), row.datname, *shown
 
     return f"pid datid datname {columns}", rows
 
 
-def _copy(row: BackendRow) -> Row | None:
+def _copy(row: BackendRow, catalog: Catalog) -> Row | None:
+    """The oid is 0 unless the table is committed, and in the database of the session that asks."""
     if (copy := row.copy) is None:
         return None
+    schemas = copy.schemas if database_oid(catalog, row.datname) == FIRST_DATABASE_OID + catalog.database else ()
+    tables = (catalog.tables.get(relation_key(schema, copy.table)) for schema in schemas)
+    oid = next((FIRST_ID + table.id for table in tables if table is not None), 0)
     return (
-        copy.relation,
+        oid,
         "COPY FROM" if copy.is_from else "COPY TO",
         "PIPE",
         copy.size_bytes,
@@ -40,7 +46,7 @@ def _copy(row: BackendRow) -> Row | None:
     )
 
 
-def _index(row: BackendRow) -> Row | None:
+def _index(row: BackendRow, _: Catalog) -> Row | None:
     if (progress := row.progress) is None or not progress.index:
         return None
     command = "REINDEX" if row.query.lstrip().upper().startswith("REINDEX") else "CREATE INDEX"
@@ -60,7 +66,7 @@ def _index(row: BackendRow) -> Row | None:
     )
 
 
-def _statement(row: BackendRow) -> Row | None:
+def _statement(row: BackendRow, _: Catalog) -> Row | None:
     if (progress := row.progress) is None:
         return None
     return row.session, progress.phase, progress.done, progress.total or None

@@ -418,7 +418,8 @@ def set_constraints(node: plan.SetConstraints) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         if context.deferral is not None:
-            catalog = context.objects().catalog
+            # Only names are looked up in all tables. A COPY gives none, so it survives other changes of the schema.
+            catalog = context.objects().catalog if node.names else context.unrecorded_catalog()
             context.deferral.set(node.names, deferred=node.deferred, catalog=catalog)
             context.deferral.fire_triggers(context, at_end=False)
             context.deferral.check(context.transaction, catalog, at_end=False)
