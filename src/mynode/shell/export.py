@@ -142,13 +142,15 @@ _TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN 
             CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname) END
     FROM pg_trigger WHERE tgparentid = 0 ORDER BY oid"""
 _NEEDED: Final = """SELECT coalesce(adrelid, ev_class, nullif(conrelid, 0), contypid, objid)::text,
-        coalesce(nullif(typelem, 0), refobjid)::text
+        coalesce(rows_of.oid, nullif(typelem, 0), refobjid)::text
     FROM pg_depend LEFT JOIN pg_attrdef AS d ON d.oid = objid AND classid = 'pg_attrdef'::regclass
     LEFT JOIN pg_rewrite AS r ON r.oid = objid AND classid = 'pg_rewrite'::regclass
     LEFT JOIN pg_constraint AS c ON c.oid = objid AND classid = 'pg_constraint'::regclass
     LEFT JOIN pg_type AS t ON t.oid = refobjid AND refclassid = 'pg_type'::regclass AND typtype = 'b'
+    LEFT JOIN pg_class AS rows_of ON reltype = coalesce(nullif(typelem, 0), refobjid)
+        AND refclassid = 'pg_type'::regclass AND relkind <> 'c'
     WHERE contype IS DISTINCT FROM 'f'"""
-"""Pairs of oids: the CREATE of the first object names the second."""
+"""Pairs of oids: the CREATE of the first object names the second. A table or view stands for its row type."""
 _VIEW: Final = """SELECT concat('WITH (' || array_to_string(reloptions, ', ') || ') ', 'AS', pg_get_viewdef(oid))
     FROM pg_class WHERE oid = ?::oid"""
 _POPULATED: Final = "SELECT oid::text FROM pg_class WHERE relkind = 'm' AND relispopulated"

@@ -17,6 +17,7 @@ from mynode.sql.catalog.definitions import columns_of, default_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import CLASS_OID, CONSTRAINT_OID, TYPE_OID, constrained
+from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import bound_view
 from mynode.values.types import Row
@@ -37,7 +38,7 @@ def _rules(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
-    for rows in (_of_types, _of_columns, _of_constraints, _of_indexes):
+    for rows in (_of_types, _of_row_types, _of_columns, _of_constraints, _of_indexes):
         yield from rows(objects)
     for view in objects.catalog.all_views():
         yield _RULE_OID, objects.rule_oid(view), 0, CLASS_OID, objects.oid_of(view.key), 0, _INTERNAL
@@ -75,6 +76,13 @@ def _of_types(objects: CatalogObjects) -> Iterator[Row]:
     for oid, (_, domain, check) in domain_checks(objects).items():
         yield CONSTRAINT_OID, oid, 0, TYPE_OID, domain.oid, 0, _AUTOMATIC
         yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(check.condition, objects))
+
+
+def _of_row_types(objects: CatalogObjects) -> Iterator[Row]:
+    for relation, type_ in row_types(objects).items():
+        if relation >= FIRST_OID:
+            yield TYPE_OID, type_.oid, 0, CLASS_OID, relation, 0, _INTERNAL
+            yield TYPE_OID, type_.array_oid, 0, TYPE_OID, type_.oid, 0, _INTERNAL
 
 
 def _of_columns(objects: CatalogObjects) -> Iterator[Row]:

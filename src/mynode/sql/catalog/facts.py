@@ -28,8 +28,9 @@ from mynode.sql.catalog.definitions import (
     index_definition,
     stored_text,
 )
-from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID, CatalogObjects, Relation
 from mynode.sql.catalog.privilege_functions import has_any_privilege
+from mynode.sql.catalog.row_types import row_type_with
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.tables import system_rows, system_rows_with
 from mynode.sql.catalog.types import PSEUDO_TYPES, format_type
@@ -66,7 +67,16 @@ _IDENTIFIED: Final = {
     "pg_authid": ("role", "rol"),
 }
 """For `pg_identify_object`: what a catalog contains, and how the names of its columns begin."""
-_RELATION_KINDS: Final = {"r": "table", "v": "view", "i": "index", "S": "sequence", "c": "composite type"}
+_RELATION_KINDS: Final = {
+    "r": "table",
+    "p": "table",
+    "v": "view",
+    "m": "materialized view",
+    "i": "index",
+    "I": "index",
+    "S": "sequence",
+    "c": "composite type",
+}
 _NAMED: Final = {REGNAMESPACE: ("pg_catalog.pg_namespace", 1), REGROLE: ("pg_catalog.pg_authid", 1)}
 """The system tables for objects that are not relations, and the ordinal of their names."""
 
@@ -95,6 +105,9 @@ class CatalogFacts:
             found = system_rows_with(*_NAMED[kind], name, self._objects)
             return int(str(found[0][0])) if found else None
         return next(iter(self._in_schemas(_TYPES if kind is REGTYPE else _FUNCTIONS, schema, name)), None)
+
+    def array_oid(self, oid: int) -> int | None:
+        return self._row(_TYPES[0], oid).get("typarray") or None
 
     def function_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
         candidates = self._in_schemas(_FUNCTIONS, schema, name)
@@ -158,7 +171,7 @@ class CatalogFacts:
 
     def name_of(self, kind: SqlType, oid: int) -> str | None:
         """The name of an object, as SQL writes it. The inverse of `find`."""
-        if kind in (REGPROC, REGPROCEDURE, REGTYPE) and (text := self.about_routine(kind.name, oid)):
+        if kind in (REGPROC, REGPROCEDURE) and (text := self.about_routine(kind.name, oid)):
             return text
         if kind is REGCLASS:
             relation = self._objects.relations.get(oid)
@@ -167,6 +180,9 @@ class CatalogFacts:
             name = quoted(relation.name)
             return name if self._objects.is_visible(relation) else f"{quoted(relation.schema)}.{name}"
         if kind is REGTYPE:
+            if (rows := row_type_with(oid, self._objects)) is not None:
+                prefix = "" if self.is_visible_type(rows.oid) else f"{quoted(rows.relation.schema)}."
+                return prefix + quoted(rows.relation.name) + ("" if oid == rows.oid else "[]")
             for schema, type_ in user_types(self._objects.catalog):
                 if oid in (type_.oid, type_.array_oid):
                     prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
@@ -182,6 +198,11 @@ class CatalogFacts:
     def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
         objects = self._objects
         return routines.described(what, oid, objects, pretty=pretty) if objects.catalog.has_routines else None
+
+    def parameter_default(self, oid: int, number: int) -> str | None:
+        routine = self._objects.catalog.routines.get(oid - FIRST_ID)
+        parameters = () if routine is None else routine.parameters
+        return parameters[number - 1].default if 0 < number <= len(parameters) else None
 
     def routine_oid(self, text: str) -> int | None:
         return routines.routine_oid(text, self._objects.catalog) if self._objects.catalog.routines else None

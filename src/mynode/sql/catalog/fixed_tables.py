@@ -11,6 +11,7 @@ from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.index_methods import CLASSES, METHODS, OperatorClass, inverted_class
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
+from mynode.sql.catalog.row_types import table_type_rows
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import (
     COLLATIONS,
@@ -141,6 +142,7 @@ def _types(objects: CatalogObjects) -> Iterator[Row]:
         yield *row, _CATALOG, OWNER, kinds.get(row[0], "b"), True, ",", -1, 0, False, None, None, 0
     yield from ((*row, _CATALOG, OWNER, "p", True, ",", -1, 0, False, None, None, 0) for row in pseudo_type_rows())
     yield from user_type_rows(objects)
+    yield from table_type_rows(objects)
 
 
 def _ranges(objects: CatalogObjects) -> Iterator[Row]:

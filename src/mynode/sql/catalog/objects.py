@@ -6,7 +6,7 @@ An oid is the same on every node, and stays the same as long as the object has i
 |-------------------------|--------|
 | below 16,384            | built-in objects, with PostgreSQL's oids |
 | from 16,384             | tables, indexes, sequences and schemas: their ids, which are never used again |
-| from 2 ** 30 to 2 ** 31 | views, primary keys, constraints and defaults, which have no id: a checksum |
+| from 2 ** 30 to 2 ** 31 | views, row types, primary keys, constraints and defaults, which have no id: a checksum |
 
 If two checksums collide, the object that sorts first keeps the number, and the other takes the next.
 """

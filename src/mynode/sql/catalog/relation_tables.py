@@ -37,6 +37,7 @@ from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import HEAP, operator_class
 from mynode.sql.catalog.index_methods import METHODS
 from mynode.sql.catalog.objects import CatalogObjects, Relation, has_default, key_columns
+from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import COLLATIONS, facts_of
 from mynode.sql.catalog.user_types import domain_checks
@@ -64,6 +65,7 @@ _IDENTITIES: Final = {None: "", Identity.ALWAYS: "a", Identity.BY_DEFAULT: "d", 
 
 
 def _classes(objects: CatalogObjects) -> Iterator[Row]:
+    types = row_types(objects)
     for relation in objects.relations.values():
         pause_if_due()
         of, kind = relation.of, relation.kind
@@ -88,7 +90,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
             *((table.has_row_security, table.forces_row_security) if table else (False, False)),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
             (of.options or None) if isinstance(of, View) else None,
-            relation.type,
+            types[relation.oid].oid if relation.oid in types else relation.type,
         )
 
 

@@ -189,6 +189,20 @@ def pseudo_type_rows() -> Iterator[Row]:
         yield oid, name, length, length > 0, category, False, *related, *_as_objects(functions), "i", "p", 0
 
 
+def row_type_rows(single: tuple[int, str], array: tuple[int, str]) -> tuple[Row, Row]:
+    """Like `type_rows`, for the row type of a table and for its array, each given by its oid and name."""
+    of_rows, of_arrays = _row_type_functions()
+    return (
+        (*single, -1, False, "C", False, 0, array[0], *of_rows, "d", "x", 0),
+        (*array, -1, False, "A", False, single[0], 0, *of_arrays, "d", "x", 0),
+    )
+
+
+@cache
+def _row_type_functions() -> tuple[Row, Row]:
+    return _as_objects(_functions(_OF_ROWS.split())), _as_objects(_functions(_OF_ARRAYS.split()))
+
+
 _WITH_MODIFIERS: Final = (
     "array",
     "bit",
@@ -198,6 +212,7 @@ _WITH_MODIFIERS: Final = (
     "multirange",
     "numeric",
     "range",
+    "record",
     "time",
     "varchar",
 )
@@ -209,6 +224,7 @@ def conversion_functions() -> dict[int, tuple[str, tuple[int, ...], int]]:
     of_types = {facts.functions: oid for oid, facts in type_facts().items() if not extension_of(facts.type)}
     of_types |= {_functions(_OF_ARRAYS.split()): ANY_ARRAY.oid, _functions(_OF_ENUMS.split()): _ANY_ENUM}
     of_types |= {_functions(_OF_RANGES.split()): _ANY_RANGE, _functions(_OF_MULTIRANGES.split()): _ANY_MULTIRANGE}
+    of_types[_functions(_OF_ROWS.split())] = RECORD.oid
     found: dict[int, tuple[str, tuple[int, ...], int]] = {}
     for functions, type_ in of_types.items():
         more = (

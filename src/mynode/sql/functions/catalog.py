@@ -82,6 +82,9 @@ class CatalogFacts(Protocol):
     def function(self, oid: int) -> tuple[str, str] | None:
         """A function's argument types, separated by commas, and its result type."""
 
+    def parameter_default(self, oid: int, number: int) -> str | None:
+        """The default of a routine's parameter. They are counted from 1, with the output parameters."""
+
     def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
         """The result of `pg_get_<what>` for a user-defined function or a trigger."""
 
@@ -233,6 +236,10 @@ def _type_names(context: CatalogContext, oids: Array) -> str:
 def _options(options: Array) -> list[Row]:
     """The name and the value of each `name=value`."""
     return [(*option.split("=", 1), None)[:2] for option in with_pauses(elements(options)) if option is not None]
+
+
+def _parameter_default(context: CatalogContext, oid: int, number: int) -> str | None:
+    return context.facts().parameter_default(oid, number)
 
 
 def _about_function(what: str) -> Implementation:
@@ -423,6 +430,7 @@ CATALOG: Final = (
         _asking(f"pg_get_{what}", (OID,), TEXT, _about_function(what))
         for what in ("functiondef", "function_arguments", "function_identity_arguments", "function_result")
     ),
+    _asking("pg_get_function_arg_default", (OID, INTEGER), TEXT, _parameter_default),
     *(_asking("pg_get_triggerdef", (OID, *more), TEXT, _about_function("triggerdef")) for more in ((), (BOOLEAN,))),
     *(
         _asking(f"has_{name}_privilege", (*types, TEXT), BOOLEAN, _has_privilege(kind))

@@ -42,6 +42,9 @@ class ObjectNames(Protocol):
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:
         """The oid of the object with this name, in the schema or on the search path."""
 
+    def array_oid(self, oid: int) -> int | None:
+        """The oid of the array type whose elements have the type with this oid."""
+
     def routine_oid(self, text: str) -> int | None:
         """The oid of the user-defined function or procedure with this name or signature."""
 
@@ -133,7 +136,9 @@ def _find_type(context: _Context, text: str) -> ObjectId | None:
     if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
         return None
     schema, own = _own_name(context, name)
-    oid = context.facts().find(REGTYPE, schema, f"_{own}" if brackets else own)
+    oid = context.facts().find(REGTYPE, schema, own)
+    if brackets and oid is not None:
+        oid = context.facts().array_oid(oid)
     return None if oid is None else named_object(context, REGTYPE, oid)
 
 

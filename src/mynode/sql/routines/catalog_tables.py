@@ -17,7 +17,8 @@ from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.dependency_tables import named_objects
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import built_in_oid
-from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects, checksum_oids
+from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
+from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.routines import texts
 from mynode.sql.routines.data_types import PSEUDO_TYPES, referenced_type, type_text, user_type
@@ -38,20 +39,12 @@ _ROUTINE_TYPES: Final = {"function": "FUNCTION", "procedure": "PROCEDURE"}
 _MODES: Final = {"i": "IN", "v": "IN", "o": "OUT", "t": "OUT", "b": "INOUT"}
 
 
-def _row_types(objects: CatalogObjects) -> dict[tuple[str, bool], int]:
-    """Oids for the row types of tables and views, and their arrays. Only those that routines use have one."""
-
-    def oids() -> dict[tuple[str, bool], int]:
-        routines = objects.catalog.routines.values()
-        keys = {each[0] for routine in routines for each in types_of(routine) if isinstance(each, tuple)}
-        found = checksum_oids(("row type", key, brackets) for key in keys for brackets in ("", "[]"))
-        return {(key, bool(brackets)): oid for (_, key, brackets), oid in found.items()}
-
-    return objects.kept(_row_types, oids)
-
-
 def _type_oid(reference: TypeReference, objects: CatalogObjects) -> int:
-    return reference if isinstance(reference, int) else _row_types(objects)[reference]
+    if isinstance(reference, int):
+        return reference
+    key, is_array = reference
+    rows = row_types(objects)[objects.oid_of(RelationKey(key))]
+    return rows.array_oid if is_array else rows.oid
 
 
 def _called(objects: CatalogObjects) -> Iterator[Routine]:
@@ -147,17 +140,6 @@ def _triggers(objects: CatalogObjects) -> Iterator[Row]:
         )
 
 
-def _types(objects: CatalogObjects) -> Iterator[Row]:
-    oids, catalog = _row_types(objects), objects.catalog
-    for (key, is_array), oid in oids.items():
-        relation = catalog.tables.get(RelationKey(key)) or catalog.views[RelationKey(key)]
-        home = objects.schemas[relation.schema], relation.owner, -1, True, ",", -1
-        if is_array:
-            yield oid, f"_{relation.name}", *home, "b", "A", 0, oids[key, False], 0
-        else:
-            yield oid, relation.name, *home, "c", "C", objects.oid_of(relation.key), 0, oids[key, True]
-
-
 def _comments(objects: CatalogObjects) -> Iterator[Row]:
     commented: list[Routine | Trigger] = [*objects.catalog.routines.values()]
     commented += [trigger for _, trigger in all_triggers(objects.catalog)]
@@ -178,7 +160,7 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
             yield from ((*own, *needed) for needed in named_objects(parameter.default, objects))
         for each in types_of(routine):
             if isinstance(each, tuple):
-                yield *own, _CLASS, objects.oid_of(RelationKey(each[0])), 0, "n"
+                yield *own, _TYPE, _type_oid(each, objects), 0, "n"
             elif (found := user_type(each, objects.catalog)) is not None:
                 yield *own, _TYPE, found[1].oid, 0, "n"
     for relation, trigger in with_pauses(all_triggers(objects.catalog)):
@@ -288,11 +270,6 @@ FILLINGS: Final[Mapping[str, Filling]] = {
         "tgoldtable tgnewtable",
         _triggers,
     ),
-    "pg_catalog.pg_type": Filling(
-        "oid typname typnamespace typowner typlen typisdefined typdelim typtypmod typtype typcategory typrelid "
-        "typelem typarray",
-        _types,
-    ),
     "pg_catalog.pg_operator": Filling(
         "oid oprname oprnamespace oprowner oprkind oprleft oprright oprresult oprcode",
         lambda objects: operator_rows(objects, partial(_type_oid, objects=objects)),
@@ -328,14 +305,12 @@ FILLINGS: Final[Mapping[str, Filling]] = {
 
 
 def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = False) -> str | None:
-    """A text about a routine, a trigger or a row type; None if there is none with this oid.
+    """A text about a routine or a trigger; None if there is none with this oid.
 
     Args:
         what: the end of the name of a function such as `pg_get_functiondef`, or a type such as `regproc`.
     """
     catalog = objects.catalog
-    if what == "regtype":
-        return next((type_text(key, catalog) for key, each in _row_types(objects).items() if each == oid), None)
     if what == "triggerdef":
         triggers = objects.kept(_TRIGGER, lambda: {FIRST_ID + each[1].id: each for each in all_triggers(catalog)})
         if oid not in triggers:
