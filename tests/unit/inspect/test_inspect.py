@@ -108,7 +108,7 @@ def test_check_finds_indexes_that_do_not_fit_their_tables(tmp_path: Path, mynode
         session.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER UNIQUE)")
         session.execute("INSERT INTO t VALUES (1, 10), (2, 20), (3, NULL)")
         engine.checkpoint()
-        log.append([persist(make_entries(1, 3, 1), term=1)])
+        log.append([persist(make_entries(1, database.machine.applied_index + 1, 1), term=1)])
         assert check_disk(directory.disk).problems == []
         view = database.machine.view()
         rows = TableRows(Catalog.load(view).tables["t"])
