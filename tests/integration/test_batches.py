@@ -213,7 +213,8 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
 
 def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:
     counts = StatementCounts(COUNT, "select", calls=1_000, detours=0)
-    counts.has_failed()
+    for _ in range(16):  # as if a new plan had failed a whole batch
+        counts.has_failed()
     assert not counts.detours
     for _ in range(3):
         counts.calls += counts.detours + 1

@@ -18,6 +18,7 @@ from mynode.sql.syntax.similar import shape_of, without_literals
 
 STATEMENTS_KEPT: Final = 5_000
 _MOST_DETOURS: Final = 256
+_SOON_CALLS: Final = 32
 
 
 @dataclass(slots=True, eq=False)
@@ -34,18 +35,21 @@ class StatementCounts:
     most_s: float = 0.0
     detours: int = 1
     """How many more runs are alone, before a batch (`session.short`) is tried again."""
-    excused_from: int = _MOST_DETOURS
-    """From this number of calls on, the next failure counts as an accident."""
+    penalty: int = 0
+    """The detours after the last failure."""
+    failed_at: int | None = None
+    """The number of calls at that failure."""
 
     def has_failed(self) -> None:
-        """The shortcut has failed. If that is rare, the disk may have been slow, so the next runs try again."""
-        if self.calls < self.excused_from:
-            self.was_unfit()
-        self.excused_from = self.calls + self.detours + _MOST_DETOURS // 8
+        """The shortcut has failed. Only failures that follow each other closely cause detours, twice as many each time.
 
-    def was_unfit(self) -> None:
-        """The shortcut was tried in vain."""
-        self.detours = min(self.calls, _MOST_DETOURS)
+        A new plan or a slow disk lets all runs of one moment fail. They count once, because runs that are alone queue
+        for the locks of a hot row, and so are many times slower than a batch.
+        """
+        if self.calls != self.failed_at:
+            is_again = self.failed_at is not None and self.calls - self.failed_at < self.penalty + _SOON_CALLS
+            self.detours = self.penalty = min(2 * self.penalty + 1, _MOST_DETOURS) if is_again else 0
+            self.failed_at = self.calls
 
 
 class Statistics:
