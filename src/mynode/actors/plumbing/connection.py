@@ -41,8 +41,10 @@ class Connection(Protocol):
     """The client's IP address, or empty."""
 
     driver_statements: DriverStatements
-    copying: Callable[[], CopyProgress | None]
     """For `pg_prepared_statements`."""
+
+    copying: Callable[[], CopyProgress | None]
+    """For `pg_stat_progress_copy`."""
 
     pid: int
     """The process id of its newest session."""
