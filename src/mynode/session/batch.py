@@ -100,9 +100,6 @@ class Batches:
 class Batch:
     """The jobs that have run on one view.
 
-    Attributes:
-        is_full: whether no other job should join.
-
     Invariant: a job that does not become a member leaves nothing behind, except in the read set.
     """
 
@@ -124,7 +121,15 @@ class Batch:
         self._context = b""
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
-        self.is_full = False
+
+    @property
+    def is_full(self) -> bool:
+        """Whether no other job should join."""
+        return (
+            len(self._members) >= BATCH_JOBS
+            or self._transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
+            or len(self._reads) >= BATCH_READS
+        )
 
     @property
     def has_writes(self) -> bool:
@@ -260,9 +265,4 @@ class Batch:
     def _join(self, member: Member) -> Member:
         self._members[member.request.session] = member
         self._result_bytes += len(member.request.result)
-        self.is_full = (
-            len(self._members) >= BATCH_JOBS
-            or self._transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
-            or len(self._reads) >= BATCH_READS
-        )
         return member
