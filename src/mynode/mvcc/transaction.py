@@ -128,7 +128,7 @@ class Transaction:
     def for_scan(self, *, is_locked: bool = False) -> Transaction:
         """Like `for_search`, for the scans of a plan. Unless their rows are locked, they keep the snapshot."""
         if (recheck := self.notes.recheck) is None or is_locked:
-            return self if self.records_searches or not self.record_reads else self.unrecorded()
+            return self.for_search()
         earlier = self.unrecorded()
         earlier.see(recheck.snapshot)
         return earlier
