@@ -318,7 +318,7 @@ BUGS = {
     "large transactions": [
         Bug("validation overlooks what is not folded yet", Staging, "seen", "if self.overlays", "if False", LARGE),
         Bug("a scan overlooks what is not folded yet", OverlaidTree, "leaves", "if not overlays", "if True", LARGE),
-        Bug("a fold overwrites later writes", Staging, "fold", "_version(editor, key) < overlay.version", "1", LARGE),
+        Bug("a fold overwrites later writes", Staging, "_write", "key not in later", "True", LARGE),
         Bug("a restart forgets what is not folded yet", Staging, "__init__", "overlays_of(tree)", "()", LARGE),
         Bug("abandoned parts stay", CollectorActor, "_look", "await self._give_up_staged()", "pass", LARGE),
     ],

@@ -57,9 +57,14 @@ SPILLED_WRITES_BYTES: Final = 2 * MIB
 """Whenever the rows and index entries of a transaction take this much, or `work_mem`, they move to a temporary file."""
 UNSTAGED_WRITES: Final = 4_096
 """A transaction with more writes, or with half as many bytes, is staged before its commit; see `mvcc.overlay`."""
+STAGED_PART_WRITES: Final = 512
+STAGED_PART_BYTES: Final = 60 * KIB
+"""Such writes are stored in parts of at most this size. Reading one key of a part decodes all of it."""
 STAGED_ENTRY_WRITES: Final = 16_384
-STAGED_ENTRY_BYTES: Final = 512 * KIB
+STAGED_ENTRY_BYTES: Final = 768 * KIB
 """An entry with staged writes is full when it has so many."""
+FOLDED_LEAVES: Final = 128
+"""About how many existing leaves an entry may change that folds several parts."""
 MAX_STORED_RESULT_BYTES: Final = 1 * MIB
 """Up to this size, the rows that a writing statement returns are replicated, so that a retry gets the same result."""
 MAX_READ_SET_ITEMS: Final = 4_096
@@ -213,12 +218,9 @@ IDLE_VIEW_S: Final = 60
 
 # --- replicated state -----------------------------------------------------------------------------------------------
 # These decide what entries do, so they must be the same on all nodes. Changing one changes the state machine.
-STAGED_PART_WRITES: Final = 512
-STAGED_PART_BYTES: Final = 60 * KIB
-"""Staged writes are stored in parts of at most this size. Reading one key of an overlay decodes its whole part."""
-FOLDED_WRITES: Final = 4_096
-FOLDED_BYTES: Final = 1 * MIB
-"""One entry folds parts until it has moved so many writes into the tree."""
+FOLDED_PARTS: Final = 32
+FOLDED_BYTES: Final = 3 * MIB // 2
+"""One entry folds parts until it has moved so many into the tree."""
 MAX_OUTCOMES: Final = 100_000
 """The number of sessions whose last outcome the replicated outcome table keeps."""
 RETENTION_ENTRIES: Final = 100_000

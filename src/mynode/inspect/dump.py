@@ -155,9 +155,10 @@ def _describe_entry(entry: Entry) -> str:
             return f"{text}, collects garbage"
         case FoldCommand():
             return f"{text}, folds writes of large transactions into the tree"
-        case PartCommand() | StageCommand():
-            count = len(command.writes if isinstance(command, PartCommand) else command.writes[0])
-            return f"{text}, a part of a transaction with {count} writes"
+        case PartCommand():
+            return f"{text}, a part of a transaction with {len(command.writes)} writes"
+        case StageCommand():
+            return f"{text}, a part of a transaction with {sum([part.count for part in command.parts])} writes"
         case RetainCommand(session, sequence, entries=kept):
             return f"{text}, session {session.hex()[:8]} #{sequence} retains {kept} entries"
         case DrawCommand(session, sequence, counter=counter, count=count):

@@ -10,8 +10,8 @@ A command is a msgpack array that begins with a tag:
 | 4   | draw        | session, sequence, floor, counter, count                               |
 | 5   | part        | writes                                                                 |
 | 6   | collect     | [watermark, ranges, tombstones]; see `mvcc.garbage`                    |
-| 8   | stage       | staging, number, writes; see `mvcc.overlay`                            |
-| 9   | fold        |                                                                        |
+| 8   | stage       | staging, number, writes, [encoded]; see `mvcc.overlay`                 |
+| 9   | fold        | [most_parts]                                                           |
 
 | element     | type                                                                                        |
 |-------------|---------------------------------------------------------------------------------------------|
@@ -27,6 +27,7 @@ A command is a msgpack array that begins with a tag:
 | parts       | array of unsigned: the indexes of entries; only if there are any                            |
 | staged      | array: staging, the number of its entries, array of bin: tables; only if there is one       |
 | staging     | unsigned: the index of the first entry of a staged transaction, or 0 in that entry          |
+| encoded     | array of bin: parts, see `mvcc.chunks.Part`; if there are any, `writes` is empty            |
 | requests    | array, not empty: [session, sequence, floor, result]; sessions strictly ascending           |
 | entries     | unsigned, from 1 to `limits.MAX_RETENTION_ENTRIES`                                          |
 | counter     | bin: a key                                                                                  |
@@ -47,6 +48,7 @@ from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.limits import (
+    FOLDED_PARTS,
     MAX_COUNTER_BLOCK,
     MAX_KEY_BYTES,
     MAX_RETENTION_ENTRIES,
@@ -55,7 +57,7 @@ from mynode.base.limits import (
 )
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import keyspace
-from mynode.mvcc.chunks import WriteChunk
+from mynode.mvcc.chunks import Part, decode_chunk, in_parts, is_ascending
 from mynode.mvcc.garbage import Collection
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.writeset import Write
@@ -187,17 +189,23 @@ class StageCommand(Frozen):
     Attributes:
         staging: the index of the transaction's first entry; 0 in that entry.
         number: how many entries came before it, so that a copy changes nothing.
-        writes: in key order, after those of the earlier entries. Without any, the transaction is given up. If the
-            first has the last key of the entry before, it adds a piece to that long value.
+        parts: in key order, after those of the earlier entries. Without any, the transaction is given up. If the
+            first has only the last key of the entry before, it adds a piece to that long value.
     """
 
     staging: LogIndex
     number: int
-    writes: WriteChunk
+    parts: tuple[Part, ...]
 
 
 class FoldCommand(Frozen, tag=9):
-    """Move the next writes of committed large transactions into the tree, if there are any. Anybody may propose it."""
+    """Move the next writes of committed large transactions into the tree, if there are any. Anybody may propose it.
+
+    Attributes:
+        most_parts: limits the work, which depends on how many leaves the writes are spread over; see `next_fold`.
+    """
+
+    most_parts: _Positive = FOLDED_PARTS
 
 
 Command: TypeAlias = (
@@ -239,6 +247,7 @@ class _FlatStage(Frozen, tag=8):
     staging: Annotated[int, Meta(ge=0, le=2**63 - 1)]
     number: int
     writes: list[bytes | None]
+    encoded: tuple[bytes, ...] = ()
 
 
 _DECODER: Final = msgspec.msgpack.Decoder(
@@ -259,10 +268,8 @@ def encode_command(command: Command) -> bytes:
             fields = [1, session, sequence, floor, *_transaction(command), result, *parts]
         case BatchCommand(requests=requests):
             fields = [2, *_transaction(command), requests]
-        case StageCommand(staging, number, (keys, values)):
-            flat = values * 2
-            flat[::2], flat[1::2] = keys, values
-            fields = [8, staging, number, flat]
+        case StageCommand(staging, number):
+            fields = [8, staging, number, (), [part.encoded for part in command.parts]]
         case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand():
             fields = command
         case PartCommand(writes):
@@ -314,15 +321,35 @@ def decode_command(payload: bytes) -> Command:
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
         case _FlatStage():
-            keys = _written_keys(flat.writes)
-            if not all(map(keyspace.is_of_table, keys[:1] + keys[-1:])):
-                raise ProtocolViolationError("only rows and index entries can be staged")
-            return StageCommand(flat.staging, flat.number, (keys, flat.writes[1::2]))
+            return StageCommand(flat.staging, flat.number, _staged_parts(flat))
         case RetainCommand() | CollectCommand() | FoldCommand():
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
             return flat
     raise ProtocolViolationError("the command names no counter, or its requests are not sorted by session")
+
+
+def _staged_parts(flat: _FlatStage) -> tuple[Part, ...]:
+    keys = _written_keys(flat.writes)
+    if not all(map(keyspace.is_of_table, keys[:1] + keys[-1:])):
+        raise ProtocolViolationError("only rows and index entries can be staged")
+    parts = (*in_parts([(keys, flat.writes[1::2])]), *map(_staged_part, flat.encoded))
+    if any(earlier.last >= later.first for earlier, later in pairwise(parts)):
+        raise ProtocolViolationError("the command's keys are not in ascending order")
+    return parts
+
+
+def _staged_part(encoded: bytes) -> Part:
+    try:
+        keys, values = decode_chunk(encoded)
+    except ValueError as error:
+        raise ProtocolViolationError(f"the command is malformed: {error}") from error
+    tables = {key[: keyspace.TABLE_BYTES] for key in keys[:1] + keys[-1:]}
+    if len(tables) != 1 or not keyspace.is_of_table(keys[0]):
+        raise ProtocolViolationError("a part must have rows or index entries of one table")
+    if len(keys) != len(values) or not is_ascending(keys):
+        raise ProtocolViolationError("a part must have ascending keys, and a value for each")
+    return Part(keys[0], keys[-1], len(keys), encoded)
 
 
 def _is_newer(payload: bytes) -> bool:

@@ -199,7 +199,7 @@ class Machine:
             is_kept = self._staging.stage(editor, entry.index, command)
             return Committed(entry.index, b"", replayed=False) if is_kept else Conflicted(b"")
         if isinstance(command, FoldCommand):
-            self._written_bytes += yield from self._staging.fold(editor)
+            self._written_bytes += yield from self._staging.fold(editor, command)
             return Committed(entry.index, b"", replayed=False)
         return (yield from self._apply_once(editor, entry.index, command))
 

@@ -6,22 +6,35 @@ fails or loses its node has nothing to undo: the leader's collector gives up its
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Generator, Sequence
-from itertools import compress
+from itertools import accumulate, compress, islice
+from typing import Final
 
 import msgpack
 
 from mynode.base.ids import LogIndex, Version
-from mynode.base.invariant import invariant, unreachable
-from mynode.base.limits import FOLDED_BYTES, FOLDED_WRITES, STAGED_PART_BYTES, STAGED_PART_WRITES
-from mynode.machine.commands import StageCommand, Staged
+from mynode.base.invariant import invariant
+from mynode.base.limits import FOLDED_BYTES, FOLDED_LEAVES, FOLDED_PARTS
+from mynode.machine.commands import FoldCommand, StageCommand, Staged
 from mynode.mvcc import keyspace
-from mynode.mvcc.chunks import bytes_of, divided, encode_chunk
+from mynode.mvcc.chunks import WriteChunk, decode_chunk
 from mynode.mvcc.garbage import NEVER_VISIBLE
-from mynode.mvcc.overlay import COUNT_BYTES, OverlaidTree, Overlay, overlays_of, published_key, staged_key
+from mynode.mvcc.overlay import (
+    COUNT_BYTES,
+    OverlaidTree,
+    Overlay,
+    overlays_of,
+    published_key,
+    staged_key,
+    without_overlays,
+)
 from mynode.mvcc.past import Past
 from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
+
+_WRITES_AT_ONCE: Final = 1_536
+"""A fold pauses after so many."""
 
 
 class Staging:
@@ -51,21 +64,21 @@ class Staging:
         if record is None:
             return False
         entries, last, tables = record
-        keys, values = command.writes
-        if not keys:
+        parts = command.parts
+        if not parts:
             editor.remove(staged_key(staging))
             self._past.write(editor, ((keyspace.GARBAGE + staged_key(staging), NEVER_VISIBLE),), index)
             return True
-        if command.number != entries or keys[0] < last:
+        if command.number != entries or parts[0].first < last or parts[0].first == last != parts[0].last:
             return command.number < entries  # A copy of an earlier entry.
-        overlay, chunk = Overlay(index, staging, ()), command.writes
-        if keys[0] == last:
-            editor.put(overlay.piece_key(last, entries), index, values[0] or b"")
-            chunk = keys[1:], values[1:]
-        for keys, values in divided(chunk, STAGED_PART_WRITES, STAGED_PART_BYTES):
-            last = keys[-1]
-            editor.put(overlay.bounds + last, index, len(keys).to_bytes(COUNT_BYTES) + keys[0])
-            editor.put(overlay.parts + last, index, encode_chunk((keys, values)))
+        overlay = Overlay(index, staging, ())
+        if parts[0].first == last:
+            editor.put(overlay.piece_key(last, entries), index, decode_chunk(parts[0].encoded)[1][0] or b"")
+            parts = parts[1:]
+        for part in parts:
+            last = part.last
+            editor.put(overlay.bounds + last, index, part.count.to_bytes(COUNT_BYTES) + part.first)
+            editor.put(overlay.parts + last, index, part.encoded)
             if last[: keyspace.TABLE_BYTES] not in tables[-1:]:
                 tables.append(last[: keyspace.TABLE_BYTES])
         editor.put(staged_key(staging), index, msgpack.packb((entries + 1, last, tables)))
@@ -81,32 +94,47 @@ class Staging:
         self.overlays = (*self.overlays, Overlay(version, staged.staging, record[2]))
         return True
 
-    def fold(self, editor: TreeEditor) -> Generator[None, None, int]:
+    def fold(self, editor: TreeEditor, command: FoldCommand) -> Generator[None, None, int]:
         """Move the next parts of the oldest overlay into the tree. Returns about how much memory the changes take."""
-        count = size_bytes = taken_bytes = 0
-        while self.overlays and count < FOLDED_WRITES and size_bytes < FOLDED_BYTES:
-            overlay = self.overlays[0]
-            first, last = overlay.first_part(editor, b"") or unreachable("an overlay has a part")
+        if not self.overlays:
+            return 0
+        overlay = self.overlays[0]
+        parts = overlay.next_parts(editor.as_tree(), min(command.most_parts, FOLDED_PARTS))
+        has_pieces, size_bytes, taken_bytes, last = overlay.has_pieces(editor), 0, 0, b""
+        waiting: WriteChunk = [], []
+        for _, last, _ in parts:
             pieces: list[bytes] = []
-            for piece in overlay.pieces(editor, last):
+            for piece in overlay.pieces(editor, last) if has_pieces else ():
                 pieces.append(piece)
                 yield
-            keys, values = overlay.read(editor, last, pieces)
-            chunk = keys, values
-            if editor.newest_exceeds(first, last + b"\0", overlay.version - 1):
-                left = [_version(editor, key) < overlay.version for key in keys]
-                chunk = list(compress(keys, left)), list(compress(values, left))
-            count += len(keys)
-            size_bytes += bytes_of(keys, values)
-            taken_bytes += self._past.write_chunk(editor, chunk, overlay.version)
-            editor.remove(overlay.bounds + last)
-            for key in (overlay.parts + last, *overlay.piece_keys(editor, last)):
+            (keys, values), more_bytes = overlay.load(editor, last, pieces)
+            for key in overlay.piece_keys(editor, last) if pieces else ():
                 editor.remove(key)
-            if overlay.first_part(editor, last) is None:
-                editor.remove(published_key(overlay.version))
-                self.overlays = self.overlays[1:]
-            yield
+            if len(waiting[0]) >= _WRITES_AT_ONCE:
+                taken_bytes += self._write(editor, waiting, overlay.version)
+                waiting = [], []
+                yield
+            waiting[0].extend(keys)
+            waiting[1].extend(values)
+            if (size_bytes := size_bytes + more_bytes) >= FOLDED_BYTES:
+                break
+        taken_bytes += self._write(editor, waiting, overlay.version)
+        for prefix in (overlay.bounds, overlay.parts):
+            editor.remove_range(prefix, prefix + last + b"\0")
+        if overlay.first_part(editor, last) is None:
+            editor.remove(published_key(overlay.version))
+            self.overlays = self.overlays[1:]
+        yield
         return taken_bytes
+
+    def _write(self, editor: TreeEditor, chunk: WriteChunk, version: Version) -> int:
+        """Write the keys that no later entry has written. Returns about how much memory that took."""
+        keys, values = chunk
+        if editor.newest_exceeds(keys[0], keys[-1] + b"\0", version - 1):
+            later = set(editor.newer(keys, version - 1))
+            left = [key not in later for key in keys]
+            chunk = list(compress(keys, left)), list(compress(values, left))
+        return self._past.write_chunk(editor, chunk, version)
 
     def fold_keys(self, editor: TreeEditor, writes: Sequence[Write]) -> None:
         """Fold the overlays' records of these keys, which a later entry is about to write."""
@@ -124,6 +152,20 @@ class Staging:
         invariant(known == stored, "the overlays match the tree")
         floor = self._past.retention.floor
         invariant(all(floor < each.version for each in self.overlays), "the watermark stays below every overlay")
+
+
+def next_fold(tree: OverlaidTree) -> FoldCommand:
+    """A command that folds as many parts as change at most about `FOLDED_LEAVES` leaves, or one part.
+
+    The proposer decides this, because the leaves of two nodes may differ, whereas what an entry does must not.
+    """
+    plain = without_overlays(tree)
+    parts = tree.overlays[0].next_parts(plain, FOLDED_PARTS)
+    slots = plain.leaf_slots(parts[0][0], parts[-1][1] + b"\0")
+    beyond = next(islice(slots, FOLDED_LEAVES, None), None)
+    near = len(parts) if beyond is None else bisect_left([last for _, last, _ in parts], beyond[0])
+    small = bisect_right(list(accumulate([count for _, _, count in parts])), FOLDED_LEAVES)
+    return FoldCommand(max(1, near, small))
 
 
 def unpublished(tree: Tree) -> dict[int, Version]:

@@ -5,11 +5,14 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
-from operator import add
+from operator import add, lt
 from typing import Final, TypeAlias, TypeVar
 
 import msgspec
 
+from mynode.base.frozen import Frozen
+from mynode.base.limits import STAGED_PART_BYTES, STAGED_PART_WRITES
+from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES, after_prefix
 
 V = TypeVar("V")
@@ -18,22 +21,44 @@ Chunk: TypeAlias = tuple[list[bytes], list[V]]
 WriteChunk: TypeAlias = Chunk[bytes | None]
 """A value of None is a deletion."""
 
+_FEWEST_KEYS: Final = 128
+"""A range of `aligned` ends where the first of its sources does. So of many sources, none should end soon."""
 _DECODER: Final = msgspec.msgpack.Decoder(tuple[list[bytes], list[bytes | None]])
 
 
-def encode_chunk(chunk: WriteChunk) -> bytes:
-    """A msgpack array of two arrays: the keys, and the values."""
-    return msgspec.msgpack.encode(chunk)
+class Part(Frozen, gc=False):
+    """An encoded chunk of writes to one table. The temporary file, the log and the tree all store the same bytes.
+
+    Attributes:
+        first, last, count: its first and last key, and the number of its keys.
+        encoded: a msgpack array of two arrays: the keys, and the values.
+    """
+
+    first: bytes
+    last: bytes
+    count: int
+    encoded: bytes
+
+    @classmethod
+    def of(cls, chunk: WriteChunk) -> Part:
+        """The part with these writes, of which there is at least one."""
+        keys, _ = chunk
+        return cls(keys[0], keys[-1], len(keys), msgspec.msgpack.encode(chunk))
 
 
 def decode_chunk(encoded: bytes) -> WriteChunk:
-    """The reverse of `encode_chunk`."""
+    """The writes of a part. Raises `ValueError` if these bytes are something else."""
     return _DECODER.decode(encoded)
+
+
+def is_ascending(keys: Sequence[bytes]) -> bool:
+    """Whether each key is above the one before."""
+    return all(map(lt, keys, keys[1:]))
 
 
 def bytes_of(keys: Iterable[bytes], values: Iterable[bytes | None]) -> int:
     """The length of all keys and values together."""
-    return sum(map(len, keys)) + sum(map(len, filter(None, values)))
+    return len(b"".join(keys)) + sum(map(len, filter(None, values)))
 
 
 def within(chunk: Chunk[V], low: bytes, high: bytes | None) -> Chunk[V]:
@@ -44,16 +69,29 @@ def within(chunk: Chunk[V], low: bytes, high: bytes | None) -> Chunk[V]:
 
 
 def divided(chunk: WriteChunk, most_writes: int, most_bytes: int) -> Iterator[WriteChunk]:
-    """The chunk in pieces within these limits, none of which has keys of two tables. A longer write stands alone."""
+    """The chunk in pieces within these limits, none of which has keys of two tables. A longer write stands alone.
+
+    Adding up the writes one by one is slow. So each piece is first tried with the number that suited the one before.
+    """
     keys, values = chunk
-    ends = [0, *accumulate(map(add, map(len, keys), [len(value) if value else 0 for value in values]))]
-    start = 0
+    start, count = 0, most_writes
     while start < len(keys):
-        end = min(start + most_writes, len(keys))
-        end = bisect_left(keys, after_prefix(keys[start][:TABLE_BYTES]), start, end)
-        end = max(start + 1, bisect_right(ends, ends[start] + most_bytes, start, end + 1) - 1)
+        end = bisect_left(keys, after_prefix(keys[start][:TABLE_BYTES]), start, min(start + count, len(keys)))
+        if (size_bytes := bytes_of(keys[start:end], values[start:end])) > most_bytes:
+            sizes = map(add, map(len, keys[start:end]), [len(value or b"") for value in values[start:end]])
+            ends = list(accumulate(sizes))
+            end = start + max(1, bisect_right(ends, most_bytes))
+            size_bytes = ends[end - start - 1]
         yield keys[start:end], values[start:end]
-        start = end
+        start, count = end, max(1, min(most_writes, (end - start) * most_bytes * 15 // 16 // size_bytes))
+
+
+def in_parts(chunks: Iterable[WriteChunk]) -> Iterator[Part]:
+    """The writes of ascending chunks, with pauses."""
+    for chunk in gathered(chunks, 8 * STAGED_PART_WRITES, 8 * STAGED_PART_BYTES):
+        for piece in divided(chunk, STAGED_PART_WRITES, STAGED_PART_BYTES):
+            pause_if_due()
+            yield Part.of(piece)
 
 
 def aligned(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> Iterator[list[Chunk[V]]]:
@@ -77,7 +115,8 @@ def aligned(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> 
             found.append(above if reverse else below)
             rests.append((below if reverse else above, source))
         yield found
-        heads = [(head, source) for rest, source in rests if (head := rest if rest[0] else _next(source))]
+        fewest = _FEWEST_KEYS if len(rests) > 2 else 1
+        heads = [(head, source) for rest, source in rests if (head := _filled(rest, source, fewest, reverse=reverse))]
     for head, source in heads:
         yield [head]
         yield from ([chunk] for chunk in source if chunk[0])
@@ -85,6 +124,16 @@ def aligned(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> 
 
 def _next(source: Iterator[Chunk[V]]) -> Chunk[V] | None:
     return next((chunk for chunk in source if chunk[0]), None)
+
+
+def _filled(rest: Chunk[V], source: Iterator[Chunk[V]], fewest: int, *, reverse: bool) -> Chunk[V] | None:
+    """The rest of a chunk, joined with the source's next one if it is short. None if nothing is left."""
+    if not rest[0]:
+        return _next(source)
+    if len(rest[0]) >= fewest or (more := _next(source)) is None:
+        return rest
+    below, above = (more, rest) if reverse else (rest, more)
+    return below[0] + above[0], below[1] + above[1]
 
 
 def merged(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> Iterator[Chunk[V]]:
@@ -98,7 +147,9 @@ def _united(chunks: Sequence[Chunk[V]]) -> Chunk[V]:
     latest: dict[bytes, V] = {}
     for keys, values in chunks:
         latest.update(zip(keys, values, strict=True))
+    pause_if_due()
     keys = sorted(latest)
+    pause_if_due()
     return keys, list(map(latest.__getitem__, keys))
 
 
@@ -110,8 +161,7 @@ def gathered(chunks: Iterable[WriteChunk], writes: int, size_bytes: int) -> Iter
     for more_keys, more_values in chunks:
         keys += more_keys
         values += more_values
-        size += bytes_of(more_keys, more_values)
-        if len(keys) >= writes or size >= size_bytes:
+        if len(keys) >= writes or (size := size + bytes_of(more_keys, more_values)) >= size_bytes:
             yield keys, values
             keys, values, size = [], [], 0
     if keys:

@@ -10,7 +10,7 @@ A large transaction commits in three steps, none of which holds up the state mac
 |-------------------------|------------------------------------------------------------------------------------------|
 | f0 07 id                | until it is published: msgpack [entries so far, the last key, the prefixes of its tables] |
 | f0 07 id 01 last key    | a part's number of writes (4 bytes), and its first key                                   |
-| f0 07 id 02 last key    | the part's writes, see `chunks.encode_chunk`                                             |
+| f0 07 id 02 last key    | the part's writes, see `chunks.Part`                                                     |
 | f0 07 id 03 last key …  | the further pieces of that key's value, if it is too long for one entry                  |
 | f0 08 version           | from then until it is folded: msgpack [id, the prefixes of its tables]                   |
 
@@ -28,7 +28,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import repeat
+from itertools import islice, repeat
 from typing import Final
 
 import msgpack
@@ -83,15 +83,32 @@ class Overlay:
             return None
         return _value(tree, key)[COUNT_BYTES:], key[len(self.bounds) :]
 
-    def read(self, tree: TreeReader, last: bytes, pieces: Sequence[bytes] | None = None) -> WriteChunk:
-        """The part with this last key. Give its `pieces` if they are known."""
+    def next_parts(self, tree: Tree, most: int) -> list[tuple[bytes, bytes, int]]:
+        """The first and the last key, and the number of keys, of its first parts."""
+        return [
+            (value[COUNT_BYTES:], key[len(self.bounds) :], int.from_bytes(value[:COUNT_BYTES]))
+            for key, (_, value) in islice(tree.scan(self.bounds, self.parts), most)
+            if value is not None
+        ]
+
+    def read(self, tree: TreeReader, last: bytes) -> WriteChunk:
+        """The part with this last key."""
         if (chunk := self._kept.get(last)) is None:
-            chunk = decode_chunk(encoded := _value(tree, self.parts + last))
-            if pieces := list(with_pauses(self.pieces(tree, last))) if pieces is None else pieces:
-                chunk[1][-1] = b"".join([chunk[1][-1] or b"", *pieces])
-            elif len(encoded) <= 2 * STAGED_PART_BYTES:
+            chunk, size_bytes = self.load(tree, last, list(with_pauses(self.pieces(tree, last))))
+            if size_bytes <= 2 * STAGED_PART_BYTES:
                 self._kept = dict([*self._kept.items(), (last, chunk)][-_KEPT_PARTS:])
         return chunk
+
+    def load(self, tree: TreeReader, last: bytes, pieces: Sequence[bytes]) -> tuple[WriteChunk, int]:
+        """Like `read`, given the part's `pieces`. Keeps nothing, and also returns the size in bytes."""
+        chunk = decode_chunk(encoded := _value(tree, self.parts + last))
+        if pieces:
+            chunk[1][-1] = b"".join([chunk[1][-1] or b"", *pieces])
+        return chunk, len(encoded) + sum(map(len, pieces))
+
+    def has_pieces(self, tree: TreeReader) -> bool:
+        """Whether any of its values has further pieces."""
+        return (tree.first_key(self._pieces) or b"").startswith(self._pieces)
 
     def pieces(self, tree: TreeReader, last: bytes) -> Iterator[bytes]:
         """The further pieces of the value of `last`. Each is read when its turn comes."""

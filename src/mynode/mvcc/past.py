@@ -58,14 +58,15 @@ class Past:
         """Like `write`, but much faster for many rows or index entries. Returns about how much memory that took."""
         keys, values = chunk
         singly: list[Write] = []
-        if self._trickle is not None or max(map(len, filter(None, values)), default=0) > LONG_VALUE_BYTES:
+        if self._trickle is not None or max(set(map(len, filter(None, values))), default=0) > LONG_VALUE_BYTES:
             is_short = [self._trickle is None and len(value or b"") <= LONG_VALUE_BYTES for value in values]
             singly = list(compress(zip(keys, values, strict=True), map(not_, is_short)))
             keys, values = list(compress(keys, is_short)), list(compress(values, is_short))
             self.write(editor, singly, version)
         replaced, records, size_bytes = editor.merge(keys, list(zip(repeat(version), values)), self._keep)
-        self._tombstones += values.count(None) - list(map(itemgetter(1), records)).count(None)
-        size_bytes += editor.merge(list(map(history_key(version).__add__, replaced)), records, self._keep)[2]
+        self._tombstones += _count_none(values) - _count_none(list(map(itemgetter(1), records)))
+        prefix = history_key(version)
+        size_bytes += editor.merge([prefix + key for key in replaced], records, self._keep)[2]
         return size_bytes + sum([len(value or b"") + LONG_VALUE_BYTES for _, value in singly])
 
     def _keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
@@ -112,6 +113,10 @@ class Past:
         if self._trickle is not None:
             self._trickle.check_invariants(tree)
             invariant(self._trickle.history.limit == self._history_limit(), "the history's limit matches the retention")
+
+
+def _count_none(values: list[bytes | None]) -> int:
+    return 0 if all(values) else values.count(None)
 
 
 def _count_tombstones(tree: Tree) -> int:

@@ -7,7 +7,8 @@ of older ones. Runs never change, so a scan or a copy of the write set needs onl
     run 2   [c … k]                written after the first savepoint; a rollback to it drops this run
 
 Runs of similar size are merged, so a transaction of n writes has O(log n) of them. Blocks that overlap with no others
-join the merged run unread. So rows that arrive in the order of their keys are written to the file only once.
+join the merged run unread. So rows that arrive in the order of their keys are written to the file only once. Batches of
+such rows do not even wait in memory: they are *appended*. A block is a `chunks.Part`, and is staged as it is.
 """
 
 from __future__ import annotations
@@ -15,25 +16,26 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby, takewhile
+from itertools import chain, groupby, takewhile
 from operator import attrgetter, itemgetter
 from typing import Final
 from weakref import finalize
 from zlib import crc32
 
 from mynode.base.disk.temporary import Block, BlockFile, TemporaryFiles
-from mynode.base.limits import KIB
+from mynode.base.limits import STAGED_PART_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.mvcc.chunks import WriteChunk, decode_chunk, divided, encode_chunk, gathered, merged, within
+from mynode.mvcc.chunks import Part, WriteChunk, decode_chunk, in_parts, merged, within
 from mynode.mvcc.keyspace import TABLE_BYTES
 
-_BLOCK_WRITES: Final = 512
-_BLOCK_BYTES: Final = 64 * KIB
+_LONG_BLOCK_BYTES: Final = 2 * STAGED_PART_BYTES
 _KEPT_BLOCKS: Final = 32
 _LEVEL_BITS: Final = 3
-_MERGED_AT_ONCE: Final = 1 << _LEVEL_BITS
-"""Runs are of one level if their sizes differ by less than this factor. So many make a run of the next level."""
-_MOST_RUNS: Final = 64
+"""Runs are of one level if their sizes differ by less than 2 ** bits. So many make a run of the next level."""
+_WIDE_LEVEL_BITS: Final = 6
+_FEW_LOOKS: Final = 4_096
+"""Until searches have looked at so many runs, the levels are wide: many runs cost only searches, but merging is slow."""
+_MOST_LEVELS: Final = 8
 _FINGERPRINTS: Final = 0xD7FF
 """One character each, below the surrogates. A block then seems to have one in a hundred of the keys that it lacks."""
 
@@ -61,14 +63,18 @@ class _Block:
 
     __slots__ = ("_file", "_fingerprints", "_place", "count", "first", "last")
 
-    def __init__(self, file: _File, place: Block, keys: Sequence[bytes]) -> None:
+    def __init__(self, file: _File, place: Block, part: Part) -> None:
         self._file, self._place = file, place
-        self.first, self.last, self.count = keys[0], keys[-1], len(keys)
+        self.first, self.last, self.count = part.first, part.last, part.count
         self._fingerprints = ""
         """Made when a search misses, so that blocks which nobody searches cost no memory for each key."""
 
     def __del__(self) -> None:
         self._file.unused.append(self._place)
+
+    def part(self) -> Part:
+        pause_if_due()
+        return Part(self.first, self.last, self.count, self._file.blocks.read(self._place))
 
     def read(self) -> WriteChunk:
         pause_if_due()
@@ -80,7 +86,7 @@ class _Block:
 
     def read_and_keep(self) -> WriteChunk:
         kept, chunk = self._file.kept, self.read()
-        if self._place.length <= 2 * _BLOCK_BYTES:
+        if self._place.length <= _LONG_BLOCK_BYTES:
             kept[self._place] = chunk
             if len(kept) > _KEPT_BLOCKS:
                 del kept[next(iter(kept))]
@@ -118,68 +124,132 @@ class Run:
             yield within(self.blocks[at].read_and_keep() if len(places) <= 2 else self.blocks[at].read(), low, high)
 
 
+class _Runs(list[tuple[int, Run]]):
+    """Runs from the oldest to the newest, each with the number of savepoints that are older than its writes.
+
+    Invariant: these numbers do not descend.
+    """
+
+    __slots__ = ()
+
+    def rollback_to(self, savepoint: int) -> None:
+        while self and self[-1][0] > savepoint:
+            self.pop()
+
+    def release(self, savepoint: int) -> None:
+        at = len(self) - 1
+        while at >= 0 and self[at][0] > savepoint:
+            self[at] = savepoint, self[at][1]
+            at -= 1
+
+    def due(self, bits: int) -> slice | None:
+        """The newest runs between two savepoints, if enough of them are of one level and none is of a higher one."""
+        end = 0
+        for _, group in groupby(self, key=itemgetter(0)) if len(self) >= 1 << bits else ():
+            levels = [run.count.bit_length() // bits for _, run in group]
+            end += len(levels)
+            for level in sorted(set(levels)):
+                newest = list(takewhile(level.__ge__, reversed(levels)))
+                if newest.count(level) >= 1 << bits:
+                    return slice(end - len(newest), end)
+            if len(levels) > _MOST_LEVELS << bits:
+                return slice(end - len(levels), end)
+        return None
+
+
 class Spill:
     """The runs of one write set. Whatever reads or writes the file can pause, and raise a `DiskError`.
 
-    Attributes:
-        runs: from the oldest to the newest, each with the number of savepoints that are older than its writes.
-
-    Invariants: these numbers do not descend. No key of a table is above `_highest`.
+    Invariants: no key of a table is above `_highest`. A write in `_appended` is the oldest of its key.
     """
 
-    __slots__ = ("_file", "_highest", "runs")
+    __slots__ = ("_appended", "_file", "_highest", "_looks_left", "_runs")
 
     def __init__(self, file: TemporaryFiles | _File) -> None:
         self._file = file if isinstance(file, _File) else _File(file)
         self._highest: dict[bytes, bytes] = {}
-        self.runs: list[tuple[int, Run]] = []
+        self._appended, self._runs = _Runs(), _Runs()
+        self._looks_left = _FEW_LOOKS
+
+    @property
+    def runs(self) -> list[tuple[int, Run]]:
+        """All runs with their numbers of savepoints. Of two with the same key, the later one is newer."""
+        return self._appended + self._runs
 
     def copy(self) -> Spill:
         """The same writes, without the savepoints."""
         duplicate = Spill(self._file)
-        duplicate._highest, duplicate.runs = self._highest, [(0, run) for _, run in self.runs]
+        duplicate._highest, duplicate._runs = self._highest, _Runs((0, run) for _, run in self.runs)
+        duplicate._looks_left = 0
         return duplicate
 
     def write(self, chunks: Iterable[WriteChunk]) -> Run:
         """Store ascending chunks. The run counts only after `add`."""
-        return Run(list(self._blocks(chunks)))
+        return Run(list(self._blocks(in_parts(chunks))))
 
-    def _blocks(self, chunks: Iterable[WriteChunk]) -> Iterator[_Block]:
+    def _blocks(self, parts: Iterable[Part | _Block]) -> Iterator[_Block]:
         file = self._file
         file.free_unused()
-        for chunk in gathered(chunks, 8 * _BLOCK_WRITES, 8 * _BLOCK_BYTES):
-            for piece in divided(chunk, _BLOCK_WRITES, _BLOCK_BYTES):
+        for part in parts:
+            if isinstance(part, Part) and len(part.encoded) > _LONG_BLOCK_BYTES:
+                self._looks_left = 0  # A merge holds a block of each run.
                 pause_if_due()
-                encoded = encode_chunk(piece)
-                pause_if_due()  # A single value can be long.
-                yield _Block(file, file.blocks.write(encoded), piece[0])
+            yield part if isinstance(part, _Block) else _Block(file, file.blocks.write(part.encoded), part)
 
     def add(self, savepoints: int, run: Run) -> None:
-        """Append the newest run."""
-        self.runs.append((savepoints, run))
+        """Add the newest run."""
+        self._runs.append((savepoints, run))
+        self._note(run)
+
+    def is_beyond(self, key: bytes) -> bool:
+        """Whether the key is above all that its table ever had here."""
+        return key > self._highest.get(key[:TABLE_BYTES], b"")
+
+    def append(self, savepoints: int, chunk: WriteChunk) -> None:
+        """Store and add writes of one table whose first key `is_beyond`. They may be newer than those of a later `add`."""
+        self._merge(self._appended, _LEVEL_BITS)
+        self._appended.append((savepoints, run := self.write((chunk,))))
+        self._note(run)
+
+    def _note(self, run: Run) -> None:
         for last in run.lasts:
             self._highest[last[:TABLE_BYTES]] = max(last, self._highest.get(last[:TABLE_BYTES], last))
 
     def find(self, key: bytes) -> tuple[bytes | None] | None:
         """The last write of the key, in a tuple; None if there is none."""
-        if key > self._highest.get(key[:TABLE_BYTES], b""):
+        if self.is_beyond(key):
             return None
-        for _, run in reversed(self.runs):
+        self._count_search()
+        for _, run in chain(reversed(self._runs), self._appended):
             at = bisect_left(run.lasts, key)
             if at < len(run.lasts) and run.blocks[at].first <= key and (found := run.blocks[at].find(key)):
                 return found
         return None
 
+    def _count_search(self) -> None:
+        if self._looks_left:
+            self._looks_left = max(0, self._looks_left - len(self._runs))
+            if not self._looks_left:
+                self.merge()
+
     def has_any(self, keys: Sequence[bytes]) -> bool:
         """Whether one of these keys of one table was written."""
-        return min(keys) <= self._highest.get(keys[0][:TABLE_BYTES], b"") and any(map(self.find, with_pauses(keys)))
+        return not self.is_beyond(min(keys)) and any(map(self.find, with_pauses(keys)))
 
     def sources(
         self, low: bytes, high: bytes | None, *, reverse: bool = False, since: int = -1
     ) -> list[Iterator[WriteChunk]]:
         """For `chunks.merged`: the writes in the range that are newer than the savepoint `since`."""
+        if high is not None and high.startswith(low[:TABLE_BYTES]) and len(low) >= TABLE_BYTES and self.is_beyond(low):
+            return []
+        self._count_search()
         runs = [run for savepoints, run in self.runs if savepoints > since and run.places(low, high)]
         return [run.chunks(low, high, reverse=reverse) for run in runs]
+
+    def parts(self) -> Iterator[Part]:
+        """The last write of each key, in order."""
+        for part in _united([run for _, run in self.runs]):
+            yield part.part() if isinstance(part, _Block) else part
 
     def counts(self, since: int = -1) -> Counter[bytes]:
         """At most how many keys with each table's prefix were written after the savepoint."""
@@ -189,58 +259,52 @@ class Spill:
                 counts[block.first[:TABLE_BYTES]] += block.count
         return counts
 
+    def has_writes_since(self, savepoint: int) -> bool:
+        """Whether any run is newer than the savepoint."""
+        return any(runs and runs[-1][0] > savepoint for runs in (self._appended, self._runs))
+
     def rollback_to(self, savepoint: int) -> None:
         """Drop the writes after the savepoint."""
-        while self.runs and self.runs[-1][0] > savepoint:
-            self.runs.pop()
+        self._appended.rollback_to(savepoint)
+        self._runs.rollback_to(savepoint)
 
     def release(self, savepoint: int) -> None:
         """Forget the savepoint and those inside it."""
-        if self.runs and self.runs[-1][0] > savepoint:
-            self.runs = [(min(savepoints, savepoint), run) for savepoints, run in self.runs]
+        self._appended.release(savepoint)
+        self._runs.release(savepoint)
 
     def forget(self, table: bytes) -> None:
         """Drop the writes with this prefix of `TABLE_BYTES`."""
-        kept = [[block for block in run.blocks if not block.first.startswith(table)] for _, run in self.runs]
-        self.runs = [(0, Run(blocks)) for blocks in kept if blocks]
+        for runs in (self._appended, self._runs):
+            kept = [[block for block in run.blocks if not block.first.startswith(table)] for _, run in runs]
+            runs[:] = [(0, Run(blocks)) for blocks in kept if blocks]
 
     def close(self) -> None:
         """Drop everything. Unlike the garbage collector, this pauses while the system frees the space."""
-        self.runs = []
+        self._appended, self._runs = _Runs(), _Runs()
         self._file.free_unused()
 
     def merge(self) -> None:
         """Merge runs of similar size that no savepoint separates, as long as there are enough of them."""
-        while (due := self._due()) is not None:
-            self.runs[due] = [(self.runs[due.start][0], self._merged([run for _, run in self.runs[due]]))]
+        self._merge(self._runs, _WIDE_LEVEL_BITS if self._looks_left else _LEVEL_BITS)
 
-    def _due(self) -> slice | None:
-        """The newest runs between two savepoints, if enough of them are of one level and none is of a higher one."""
-        end = 0
-        for _, group in groupby(self.runs, key=itemgetter(0)):
-            levels = [run.count.bit_length() // _LEVEL_BITS for _, run in group]
-            end += len(levels)
-            for level in sorted(set(levels)):
-                newest = list(takewhile(level.__ge__, reversed(levels)))
-                if newest.count(level) >= _MERGED_AT_ONCE:
-                    return slice(end - len(newest), end)
-            if len(levels) > _MOST_RUNS:
-                return slice(end - len(levels), end)
-        return None
+    def _merge(self, runs: _Runs, bits: int) -> None:
+        while (due := runs.due(bits)) is not None:
+            runs[due] = [(runs[due.start][0], Run(list(self._blocks(_united([run for _, run in runs[due]])))))]
 
-    def _merged(self, runs: Sequence[Run]) -> Run:
-        ordered = sorted([block for run in runs for block in run.blocks], key=attrgetter("first"))
-        blocks: list[_Block] = []
-        start, reach = 0, b""
-        for end, block in enumerate(ordered, 1):
-            pause_if_due()
-            reach = max(reach, block.last)
-            if end < len(ordered) and ordered[end].first <= reach:
-                continue
-            if end - start == 1:
-                blocks.append(block)
-            else:
-                low, high = ordered[start].first, reach + b"\0"
-                blocks += self._blocks(merged([run.chunks(low, high) for run in runs]))
-            start = end
-        return Run(blocks)
+
+def _united(runs: Sequence[Run]) -> Iterator[Part | _Block]:
+    """The runs as one: the blocks that overlap with no other, and new parts in the place of the rest."""
+    ordered = sorted([block for run in runs for block in run.blocks], key=attrgetter("first"))
+    start, reach = 0, b""
+    for end, block in enumerate(ordered, 1):
+        pause_if_due()
+        reach = max(reach, block.last)
+        if end < len(ordered) and ordered[end].first <= reach:
+            continue
+        if end - start == 1:
+            yield block
+        else:
+            low, high = ordered[start].first, reach + b"\0"
+            yield from in_parts(merged([run.chunks(low, high) for run in runs]))
+        start = end

@@ -13,7 +13,7 @@ from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
-from mynode.mvcc.chunks import WriteChunk, bytes_of, merged
+from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
 from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table
 from mynode.mvcc.spill import Run, Spill
 
@@ -27,6 +27,8 @@ _INSERTED_KEYS: Final = 64
 """Up to this number, new keys are inserted among the sorted ones one by one."""
 
 _KEYS_AT_ONCE: Final = 8_192
+_FEWEST_APPENDED: Final = 128
+"""Fewer writes are not worth a block of their own in the file."""
 
 _Before: TypeAlias = tuple[bytes | None, ...]
 """What the write set held for a key at a savepoint: a 1-tuple, or an empty tuple if the key was not written."""
@@ -153,6 +155,10 @@ class WriteSet:
     def put_all(self, keys: Sequence[bytes], values: Sequence[bytes | None]) -> None:
         """Like `put` for each of these different keys of one table, but faster."""
         size_bytes = encoded_bytes(keys, values)
+        if self.spill is not None and self._can_append(self.spill, keys):
+            self.spill.append(len(self._undo), (list(keys), list(values)))
+            self._spilled = self._spilled[0] + len(keys), self._spilled[1] + size_bytes
+            return
         if self.files is not None and self.held_bytes + size_bytes > self._full_bytes:
             self._make_room(keys[0], size_bytes)
         if self.held_bytes + size_bytes > self._full_bytes or not self.values.keys().isdisjoint(keys):
@@ -165,6 +171,11 @@ class WriteSet:
             self._new_keys += keys
         self._size_bytes += size_bytes
         self.values.update(zip(keys, values, strict=True))
+
+    def _can_append(self, spill: Spill, keys: Sequence[bytes]) -> bool:
+        """Whether the keys can go to the file at once, because they need no sorting and replace nothing."""
+        is_next = len(keys) >= _FEWEST_APPENDED and spill.is_beyond(keys[0]) and is_ascending(keys)
+        return is_next and (not self.values or self.values.keys().isdisjoint(keys))
 
     def _make_room(self, key: bytes, size_bytes: int) -> None:
         """Spill if that is possible, and check the limits of what stays in memory."""
@@ -201,7 +212,7 @@ class WriteSet:
             is_all = undo is None or len(undo) - len(undo.keys() & others.keys()) == len(keys)
             own = keys if undo is None or is_all else _sorted(filterfalse(others.__contains__, undo))
             if own:
-                chunks = ((part, list(map(values.__getitem__, part))) for part in _in_parts(own))
+                chunks = ((part, list(map(values.__getitem__, part))) for part in _in_portions(own))
                 runs.append((savepoints, spill.write(chunks)))
             if undo is None or (is_all and not any(undo.values())):
                 break
@@ -258,7 +269,7 @@ class WriteSet:
                 entries = INDEXES + table[len(ROWS) :]
                 del keys[bisect_left(keys, entries) : bisect_left(keys, after_prefix(entries))], keys[first:end]
         written.update(zip(keys, map(values.__getitem__, keys), strict=True))
-        if self.spill.runs[-1][0] <= savepoint:
+        if not self.spill.has_writes_since(savepoint):
             return written
         counts = Counter({table: count for table, count in self.spill.counts(savepoint).items() if table < INDEXES})
         whole = crowded(counts, MAX_ROW_LOCKS // 16) if counts.total() > MAX_ROW_LOCKS else set()
@@ -345,6 +356,13 @@ class WriteSet:
             sources.append(iter([(keys, list(map(self.values.__getitem__, keys)))]))
         return merged(sources, reverse=reverse) if len(sources) > 1 else sources[0] if sources else None
 
+    def parts(self) -> Iterator[Part]:
+        """The writes of rows and index entries, for staging. Those in memory may move to the file first."""
+        if self.spill is None or self.files is None:
+            return in_parts(self.chunks(ROWS, COUNTERS) or ())
+        self._spill(self.files)
+        return self.spill.parts()
+
     def forget(self, table: bytes) -> None:
         """Forget the writes with this prefix of `TABLE_BYTES`, and all savepoints."""
         for key in self._keys_in(table, after_prefix(table)):
@@ -399,7 +417,7 @@ class KeySet:
         self._keys.put(key, None)
 
 
-def _in_parts(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
+def _in_portions(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
     rest = iter(keys)
     while part := list(islice(rest, _KEYS_AT_ONCE)):
         pause_if_due()
@@ -408,7 +426,7 @@ def _in_parts(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
 
 def _sorted(keys: Iterable[bytes]) -> list[bytes]:
     """Like `sorted`, but the only long step is the merge of sorted parts, which takes a fifth of the time."""
-    return sorted(chain.from_iterable(map(sorted, _in_parts(keys))))
+    return sorted(chain.from_iterable(map(sorted, _in_portions(keys))))
 
 
 def _length(before: _Before) -> int:

@@ -192,7 +192,7 @@ class Leaf:
             content = msgspec.msgpack.encode((keys, records, ()))
             if self.long:
                 return len(content) + RECORD_BYTES * len(keys)
-            self.packed = Packed(content, len(keys), keys[0], records[0], None in map(_value_of, records))
+            self.packed = Packed(content, len(keys), keys[0], records[0], self.tombstone_count() > 0)
             del self.keys, self.records
         return len(self.packed.content)
 
@@ -212,7 +212,8 @@ class Leaf:
 
     def tombstone_count(self, first: int = 0, end: int | None = None) -> int:
         """The number of tombstones in these slots."""
-        return list(map(_value_of, self.records[first:end])).count(None)
+        values = list(map(_value_of, self.records[first:end]))
+        return 0 if all(values) else values.count(None)
 
     def copy(self, owner: int) -> Leaf:
         """A copy that the edit `owner` can change."""

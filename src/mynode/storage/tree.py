@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import pairwise
 from random import Random
 from typing import Final, final
 
@@ -460,34 +461,78 @@ class TreeEditor(TreeReader):
     def merge(
         self, keys: list[bytes], records: list[Record], before_put: Callable[[TreeEditor, bytes, Version], None]
     ) -> tuple[list[bytes], list[Record], int]:
-        """Like `put` for ascending keys without long values, but it inserts and replaces whole slices of each leaf.
+        """Like `put` for ascending keys without long values, but it replaces runs of neighbouring leaves at once.
 
-        Returns the keys that had a record, these records, and the memory of the changed leaves, which it packs. A key
+        Returns the keys that had a record, these records, and the memory of the new leaves, which are packed. A key
         with a long value is not among them: `before_put` is called for it instead, and may add records.
         """
         replaced: tuple[list[bytes], list[Record]] = [], []
-        start, changed = 0, dict[Leaf, None]()
+        start = size_bytes = 0
         while start < len(keys):
-            path, leaf = self._own_path(keys[start])
-            changed[leaf] = None
-            bounds = (parent.separators[slot] for parent, slot in reversed(path) if slot < len(parent.separators))
-            end = len(keys) if (bound := next(bounds, None)) is None else bisect_left(keys, bound, start)
-            if leaf.long:
-                end = next((at for at in range(start, end) if keys[at] in leaf.long), end)
+            path = self._own_parents(keys[start])
+            old, end = self._leaves_with(path, keys, start)
             if end == start:
+                self._lower_root()
                 before_put(self, keys[start], records[start][0])
                 self.put(keys[start], *records[start])
                 start += 1
                 continue
-            fill, done = len(leaf.keys), _merge_into(leaf, keys, records, start, end, replaced)
-            self.count += len(leaf.keys) - fill
-            newest = max(map(version_of, records[start:done]))
-            for parent, slot in path:
-                parent.newest[slot] = max(parent.newest[slot], newest)
-            if len(leaf.keys) > FAN_OUT:  # The keys that follow will come right after the last one.
-                self._split(path, leaf, min(max(bisect_right(leaf.keys, keys[done - 1]), FAN_OUT // 2), MERGE_FILL))
-            start = done
-        return *replaced, sum([leaf.pack() for leaf in changed if leaf is not self.root])
+            new = _merged_leaves(old, keys[start:end], records[start:end], replaced, self._owner)
+            self._replace_leaves(path, old, new)
+            size_bytes += sum([leaf.pack() for leaf in new if leaf is not self.root])
+            start = end
+        return *replaced, size_bytes
+
+    def _own_parents(self, key: bytes) -> list[tuple[Inner, int]]:
+        """Like `_own_path`, but the leaf is not copied. A root that is a leaf gets a parent, until `_lower_root`."""
+        node = self.root
+        if isinstance(node, Leaf):
+            node = Inner(self._owner, (), [node], [node.newest_version()])
+        self.root = node = node if node.owner == self._owner else self._copy(node)
+        path: list[tuple[Inner, int]] = []
+        while isinstance(node, Inner):
+            parent, slot = node, bisect_right(node.separators, key)
+            path.append((parent, slot))
+            child = parent.children[slot]
+            node = self._nodes[child] if isinstance(child, int) else child
+            if isinstance(node, Inner) and node.owner != self._owner:
+                node = parent.children[slot] = self._copy(node)
+        return path
+
+    def _leaves_with(self, path: list[tuple[Inner, int]], keys: list[bytes], start: int) -> tuple[list[Leaf], int]:
+        """The leaf of the path and the siblings that follow, while each gets keys from `start` on; and where these end.
+
+        They end before a key with a long value, and early enough for a single split to make room for the new leaves.
+        """
+        *above, (parent, first) = path
+        bounds = [node.separators[slot] for node, slot in above if slot < len(node.separators)]
+        most = min(len(keys), start + FAN_OUT * FAN_OUT // 2)
+        most = bisect_left(keys, bounds[-1], start, most) if bounds else most
+        leaves: list[Leaf] = []
+        for slot in range(first, len(parent.children)):
+            end = bisect_left(keys, parent.separators[slot], start, most) if slot < len(parent.separators) else most
+            if end == start:
+                break
+            leaves.append(leaf := self.peek(parent.children[slot]))
+            if leaf.long and not leaf.long.keys().isdisjoint(keys[start:end]):
+                return leaves, next(at for at in range(start, end) if keys[at] in leaf.long)
+            start = end
+        return leaves, start
+
+    def _replace_leaves(self, path: list[tuple[Inner, int]], old: list[Leaf], new: list[Leaf]) -> None:
+        """Put leaves in the place of those that begin at the end of the path. They are not fewer, and not older."""
+        parent, first = path.pop()
+        end, marks = first + len(old), [leaf.newest_version() for leaf in new]
+        for leaf in old:
+            self._drop(leaf)
+        self.count += sum([len(leaf.keys) for leaf in new]) - sum([len(leaf.keys) for leaf in old])
+        parent.children[first:end], parent.newest[first:end] = new, marks
+        between = [leaf.keys[0] for leaf in new[1:]]
+        parent.separators = (*parent.separators[:first], *between, *parent.separators[end - 1 :])
+        for node, slot in path:
+            node.newest[slot] = max(node.newest[slot], *marks)
+        self._split(path, parent, max(MERGE_FILL, parent.fill() - FAN_OUT))
+        self._lower_root()
 
     def put_all(
         self,
@@ -737,6 +782,9 @@ class TreeEditor(TreeReader):
                 parent.newest[slot] = child.newest_version()
             if child.fill() < MIN_FILL:
                 self._refill(parent, max(slot - 1, 0))
+        self._lower_root()
+
+    def _lower_root(self) -> None:
         root = self.root
         while isinstance(root, Inner) and len(root.children) == 1:
             root = self._child(root, 0)
@@ -765,29 +813,37 @@ class TreeEditor(TreeReader):
         parent.newest[slot] = left.newest_version()
 
 
-def _merge_into(
-    leaf: Leaf,
-    keys: list[bytes],
-    records: list[Record],
-    start: int,
-    end: int,
-    replaced: tuple[list[bytes], list[Record]],
-) -> int:
-    """Put the records from `start` to `end` into the leaf, until it is overfull. Returns where it stopped."""
-    own_keys, own_records = leaf.keys, leaf.records
-    while start < end and len(own_keys) <= FAN_OUT:
-        slot = bisect_left(own_keys, keys[start])
-        if slot < len(own_keys) and own_keys[slot] == keys[start]:
-            count = min(len(own_keys) - slot, end - start)
-            if own_keys[slot : slot + count] != keys[start : start + count]:
-                count = 1
-            replaced[0].extend(keys[start : start + count])
-            replaced[1].extend(own_records[slot : slot + count])
-            own_records[slot : slot + count] = records[start : start + count]
-        else:
-            gap_end = end if slot == len(own_keys) else bisect_left(keys, own_keys[slot], start, end)
-            count = min(gap_end - start, FAN_OUT + 1 - len(own_keys))
-            own_keys[slot:slot] = keys[start : start + count]
-            own_records[slot:slot] = records[start : start + count]
-        start += count
-    return start
+def _merged_leaves(
+    leaves: list[Leaf], keys: list[bytes], records: list[Record], replaced: tuple[list[bytes], list[Record]], owner: int
+) -> list[Leaf]:
+    """New leaves with the content of these and the records. Adds the records that are overwritten to `replaced`.
+
+    They are filled evenly. If more leaves are needed, an eighth of each stays free for later insertions.
+    """
+    all_keys: list[bytes] = []
+    all_records: list[Record] = []
+    long: dict[bytes, LongValue] = {}
+    for leaf in leaves:
+        all_keys += leaf.keys
+        all_records += leaf.records
+        long.update(leaf.long or ())
+    among = slice(bisect_left(all_keys, keys[0]), bisect_right(all_keys, keys[-1]))
+    old_keys, old_records = all_keys[among], all_records[among]
+    if old_keys and old_keys != keys:
+        by_key = dict(zip(old_keys, old_records, strict=True))
+        old_keys = list(filter(by_key.__contains__, keys))
+        old_records = list(map(by_key.__getitem__, old_keys))
+        by_key.update(zip(keys, records, strict=True))
+        keys = sorted(by_key)
+        records = list(map(by_key.__getitem__, keys))
+    replaced[0].extend(old_keys)
+    replaced[1].extend(old_records)
+    all_keys[among], all_records[among] = keys, records
+    total = len(all_keys)
+    count = len(leaves) if total <= len(leaves) * FAN_OUT else -(-total // (FAN_OUT * 7 // 8))
+    cuts = [total * number // count for number in range(count + 1)]
+    new = [Leaf(owner, all_keys[start:end], all_records[start:end]) for start, end in pairwise(cuts)]
+    for key, value in long.items():
+        leaf = new[bisect_right(cuts, bisect_left(all_keys, key)) - 1]
+        leaf.long = {**(leaf.long or {}), key: value}
+    return new

@@ -25,12 +25,14 @@ from mynode.base.limits import (
     STAGED_ENTRY_WRITES,
     UNSTAGED_WRITES,
 )
+from mynode.base.pausing import pause_if_due
 from mynode.base.progress import Progress, report
 from mynode.machine.commands import FoldCommand, PartCommand, StageCommand, Staged
 from mynode.machine.outcomes import Committed, Outcome
-from mynode.mvcc.chunks import WriteChunk, divided, gathered
+from mynode.machine.staging import next_fold
+from mynode.mvcc.chunks import Part, WriteChunk, decode_chunk, divided, gathered
 from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
-from mynode.mvcc.overlay import overlays_of
+from mynode.mvcc.overlay import OverlaidTree, without_overlays
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write, WriteSet, encoded_bytes
 from mynode.transactions.effects import OpenView, Steps, open_view, propose_command
@@ -50,30 +52,37 @@ def needs_staging(writes: WriteSet) -> bool:
 def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     """Stage the rows and index entries. An outcome means that this failed; so does an error."""
     staging = entries = done = 0
-    found = _portions(writes.chunks(ROWS, COUNTERS) or (), min(STAGED_ENTRY_BYTES, writes.room_bytes))
-    for portion in chain.from_iterable(map(_in_pieces, found)):
+    for parts in _entries(writes.parts(), min(STAGED_ENTRY_BYTES, writes.room_bytes)):
         report(Progress("committing: replicating writes", done, max(done, len(writes))))
-        done += len(portion[0])
-        outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, portion))
+        done += sum([part.count for part in parts])
+        outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, parts))
         if not isinstance(outcome, Committed):
             return outcome
         staging, entries = staging or outcome.version, entries + 1
     return Staged(staging, entries, tuple(sorted(set(map(table_of, writes.tables())))))
 
 
-def _portions(chunks: Iterable[WriteChunk], size_bytes: int) -> Iterator[WriteChunk]:
-    """The writes for each entry: up to twice `size_bytes`, or a single long one."""
-    pieces = (piece for chunk in chunks for piece in divided(chunk, STAGED_ENTRY_WRITES, size_bytes))
-    for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > size_bytes):
-        yield from gathered(group, 1 if is_long else STAGED_ENTRY_WRITES, size_bytes)
+def _entries(parts: Iterable[Part], most_bytes: int) -> Iterator[tuple[Part, ...]]:
+    """The parts for each entry. A value that is too long for one has an entry for each of its pieces."""
+    waiting: list[Part] = []
+    count = size_bytes = 0
+    for part in chain.from_iterable(map(_in_pieces, parts)):
+        count, size_bytes = count + part.count, size_bytes + len(part.encoded)
+        if waiting and (count > STAGED_ENTRY_WRITES or size_bytes > most_bytes or part.first == waiting[-1].last):
+            yield tuple(waiting)
+            waiting, count, size_bytes = [], part.count, len(part.encoded)
+        waiting.append(part)
+    if waiting:
+        yield tuple(waiting)
 
 
-def _in_pieces(portion: WriteChunk) -> Iterable[WriteChunk]:
-    """The portion itself or, if it is a single long write, one for each piece of its value."""
-    keys, values = portion
-    if values[0] is None or len(values[0]) <= STAGED_ENTRY_BYTES:
-        return (portion,)
-    return ((keys, [piece]) for piece in portions(values[0], STAGED_ENTRY_BYTES))
+def _in_pieces(part: Part) -> Iterable[Part]:
+    """The part itself or, if it is a single long write, one for each piece of its value."""
+    if len(part.encoded) <= STAGED_ENTRY_BYTES:
+        return (part,)
+    pause_if_due()
+    keys, (value,) = decode_chunk(part.encoded)
+    return (Part.of((keys, [piece])) for piece in portions(value or b"", STAGED_ENTRY_BYTES))
 
 
 def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:
@@ -98,17 +107,21 @@ def fold(version: Version, writes: int) -> Steps[None]:
     """
     with suppress(MyNodeError):
         at_first = done = 0
-        while left := _unfolded((yield from open_view(OpenView(version))), version):
+        while (step := _next_step((yield from open_view(OpenView(version))), version)) is not None:
+            command, left = step
             at_first = max(at_first, left)
             done = max(done, writes - writes * left // at_first)
             report(Progress("committed: moving writes into place", done, writes))
-            yield from propose_command(FoldCommand())
+            yield from propose_command(command)
 
 
-def _unfolded(view: ReadView, version: Version) -> int:
-    """About how many writes of this transaction are not folded yet; 0 only if none is left."""
-    own = [overlay for overlay in overlays_of(view.tree) if overlay.version == version]
-    return sum([ceil(overlay.estimated_count(view.tree, ROWS, COUNTERS)) for overlay in own])
+def _next_step(view: ReadView, version: Version) -> tuple[FoldCommand, int] | None:
+    """The next command, and about how many writes of this transaction are not folded yet; None if none is left."""
+    if isinstance(tree := view.tree, OverlaidTree):
+        for overlay in tree.overlays:
+            if overlay.version == version:
+                return next_fold(tree), ceil(overlay.estimated_count(without_overlays(tree), ROWS, COUNTERS))
+    return None
 
 
 def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcome]:
@@ -120,9 +133,16 @@ def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcom
     if encoded_bytes(*chunk) <= _MOST_AT_ONCE_BYTES:
         return ()
     parts: list[LogIndex] = []
-    for keys, values in _portions([chunk], STAGED_ENTRY_BYTES):
+    for keys, values in _portions(chunk, STAGED_ENTRY_BYTES):
         outcome = yield from propose_command(PartCommand(tuple(zip(keys, values, strict=True))))
         if not isinstance(outcome, Committed):
             return outcome
         parts.append(outcome.version)
     return tuple(parts)
+
+
+def _portions(chunk: WriteChunk, size_bytes: int) -> Iterator[WriteChunk]:
+    """The writes for each `PartCommand`: up to twice `size_bytes`, or a single long one."""
+    pieces = divided(chunk, STAGED_ENTRY_WRITES, size_bytes)
+    for is_long, group in groupby(pieces, key=lambda piece: len(piece[1][0] or b"") > size_bytes):
+        yield from gathered(group, 1 if is_long else STAGED_ENTRY_WRITES, size_bytes)

@@ -17,7 +17,7 @@ from mynode.machine.commands import (
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Committed, Conflicted, Refused
 from mynode.machine.staging import unpublished
-from mynode.mvcc import keyspace
+from mynode.mvcc import chunks, keyspace
 from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import historic_view
@@ -58,8 +58,8 @@ class Driver:
 
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch):
-    monkeypatch.setattr(staging, "STAGED_PART_WRITES", 20)
-    monkeypatch.setattr(staging, "FOLDED_WRITES", 40)
+    monkeypatch.setattr(chunks, "STAGED_PART_WRITES", 20)
+    monkeypatch.setattr(staging, "FOLDED_PARTS", 2)
 
 
 def key_of(random):
@@ -72,7 +72,8 @@ def writes_of(random, count):
 
 
 def stage_command(staging, number, writes):
-    return StageCommand(staging, number, ([key for key, _ in writes], [value for _, value in writes]))
+    chunk = [key for key, _ in writes], [value for _, value in writes]
+    return StageCommand(staging, number, tuple(chunks.in_parts([chunk])))
 
 
 def stage(driver, writes, beside=None):

@@ -7,7 +7,7 @@ import pytest
 
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import DiskFullError
-from mynode.mvcc import spill, writeset
+from mynode.mvcc import chunks, spill, writeset
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
@@ -20,7 +20,8 @@ PREFIXES = ROWS, OTHER_ROWS, INDEX, CATALOG
 
 @pytest.fixture
 def disk(monkeypatch):
-    monkeypatch.setattr(spill, "_BLOCK_WRITES", 5)
+    monkeypatch.setattr(chunks, "STAGED_PART_WRITES", 5)
+    monkeypatch.setattr(writeset, "_FEWEST_APPENDED", 2)
     return CountingDisk()
 
 
@@ -57,10 +58,19 @@ def test_reads_savepoints_and_copies_agree_with_a_dict(disk, seed):
         editor.put(key, 1, value)
     transaction = Transaction(ReadView(1, editor.commit()), writes=writes_on(disk))
     writes, model, savepoints, copies = transaction.writes, dict(stored), [], []
-    written_then = {}
+    written_then, recent = {}, [ROWS + b"9"]
     for step in range(2_500):
         choice, key = random.random(), key_of(random)
-        if choice < 0.8:
+        if choice < 0.05:
+            table = random.choice(PREFIXES[:3])
+            keys = [table + b"9%04d" % (step + 3 * number) for number in range(7)]
+            model.update(dict.fromkeys(keys, b"batch %d" % step))
+            writes.put_all(keys, [model[key] for key in keys])
+            for _, written in savepoints:
+                written.update(keys)
+            recent = keys
+        elif choice < 0.8:
+            key = random.choice(recent) if choice < 0.1 or choice > 0.75 else key
             model[key] = None if choice < 0.15 else b"%d" % step
             writes.put(key, model[key])
             for _, written in savepoints:
@@ -89,7 +99,9 @@ def test_reads_savepoints_and_copies_agree_with_a_dict(disk, seed):
         else:
             assert transaction.get(key) == model.get(key)
     writes.check_invariants()
-    assert 0 < len(writes.spill.runs) < 40
+    assert 0 < len(writes.spill.runs) < 60
+    staged = [item for part in writes.parts() for item in zip(*chunks.decode_chunk(part.encoded), strict=True)]
+    assert staged == sorted(item for item in model.items() if item[1] != b"stored" and item[0] >= ROWS)
     for copy, then in [*copies, (transaction, model)]:
         assert scanned(copy, b"", b"\xff", reverse=False) == expected(then, b"", b"\xff", reverse=False)
 

@@ -25,9 +25,9 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import COLLECT_INTERVAL_S, COUNTED_RETENTION_S
-from mynode.machine.commands import CollectCommand, Command, FoldCommand, StageCommand
+from mynode.machine.commands import CollectCommand, Command, StageCommand
 from mynode.machine.outcomes import Committed
-from mynode.machine.staging import unpublished
+from mynode.machine.staging import next_fold, unpublished
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import horizon, version_at
 from mynode.mvcc.overlay import OverlaidTree
@@ -132,7 +132,7 @@ class CollectorActor:
         """This view, or the first later one that has no overlays. Any node can call it."""
         while isinstance(view.tree, OverlaidTree):
             began = trio.current_time()
-            view = await self._access.open_view(await self._propose(FoldCommand()))
+            view = await self._access.open_view(await self._propose(next_fold(view.tree)))
             await trio.sleep(trio.current_time() - began)  # Statements get half of the time.
             await self._errands.keep_pace()
         return view
@@ -145,7 +145,7 @@ class CollectorActor:
             answers = (await self._errands.ask_all(FindOldest())).values()
             for staging, version in stalled:
                 if _not_past_transactions(version + 1, answers) > version:
-                    await self._propose(StageCommand(staging, 0, ([], [])))
+                    await self._propose(StageCommand(staging, 0, ()))
                     self._swept = -1
 
     def _expired(self, *, is_idle: bool) -> Version:

@@ -42,6 +42,7 @@ from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.machine import staging
+from mynode.mvcc import chunks
 from mynode.mvcc.overlay import overlays_of
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
@@ -72,7 +73,8 @@ OPERATION_TIMEOUT_S: Final = 6.0
 HEAL_TIMEOUT_S: Final = 60.0
 CALLS_PER_TURN: Final = 5
 """Far fewer than in production, so that even the short statements here are interrupted by other tasks."""
-SMALL_PARTS: Final = {"STAGED_PART_WRITES": 3, "FOLDED_WRITES": 6}
+SMALL_PARTS: Final = {"STAGED_PART_WRITES": 3}
+SMALL_FOLDS: Final = {"FOLDED_PARTS": 2}
 """Far smaller than in production, so that statements and faults meet large transactions that are partly folded."""
 _POLL_INTERVAL_S: Final = 0.05
 
@@ -174,7 +176,12 @@ def simulate(
             the cluster does not work after all faults are repaired.
         Exception: whatever a node or a client raised.
     """
-    with deterministic_scheduling(seed), counted_turns(CALLS_PER_TURN), patch.dict(vars(staging), SMALL_PARTS):
+    with (
+        deterministic_scheduling(seed),
+        counted_turns(CALLS_PER_TURN),
+        patch.dict(vars(chunks), SMALL_PARTS),
+        patch.dict(vars(staging), SMALL_FOLDS),
+    ):
         simulation = _Simulation(seed, say, lease_reads, recorder, focus)
         trio.run(simulation.run, steps, clock=MockClock(autojump_threshold=0))
 
