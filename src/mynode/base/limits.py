@@ -162,6 +162,8 @@ OPTIMISTIC_WRITES: Final = 256
 """A statement outside a transaction that writes more keys acquires its locks before it is proposed."""
 MAX_ROW_LOCKS: Final = 100_000
 """A transaction that needs more locks on rows and unique keys locks their whole tables instead."""
+MAX_COPIED_LOCKS: Final = 2_000
+"""Once a transaction has so many writes, its COPY takes no locks for new rows; see `transactions.loads`."""
 MAX_ADVISORY_LOCKS: Final = 20_000
 """For all sessions of a node together, so that it can declare them in one message."""
 MAX_LISTED_LOCKS: Final = 50_000

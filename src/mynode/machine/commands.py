@@ -329,6 +329,11 @@ def decode_command(payload: bytes) -> Command:
     raise ProtocolViolationError("the command names no counter, or its requests are not sorted by session")
 
 
+def is_staging(payload: bytes) -> bool:
+    """Whether this is certainly a `StageCommand`, or invalid. Such a command takes long to decode."""
+    return payload.startswith(b"\x95\x08")
+
+
 def _staged_parts(flat: _FlatStage) -> tuple[Part, ...]:
     keys = _written_keys(flat.writes)
     if not all(map(keyspace.is_of_table, keys[:1] + keys[-1:])):

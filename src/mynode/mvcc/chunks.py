@@ -21,8 +21,6 @@ Chunk: TypeAlias = tuple[list[bytes], list[V]]
 WriteChunk: TypeAlias = Chunk[bytes | None]
 """A value of None is a deletion."""
 
-_FEWEST_KEYS: Final = 128
-"""A range of `aligned` ends where the first of its sources does. So of many sources, none should end soon."""
 _DECODER: Final = msgspec.msgpack.Decoder(tuple[list[bytes], list[bytes | None]])
 
 
@@ -112,11 +110,13 @@ def aligned(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> 
                 rests.append(((keys, values), source))
                 continue
             below, above = (keys[:cut], values[:cut]), (keys[cut:], values[cut:])
-            found.append(above if reverse else below)
-            rests.append((below if reverse else above, source))
+            taken, rest = (above, below) if reverse else (below, above)
+            if len(heads) > 2 and 0 < len(rest[0]) < len(taken[0]) and (more := _next(source)):
+                rest = _joined(more, rest) if reverse else _joined(rest, more)  # It would end the next range early.
+            found.append(taken)
+            rests.append((rest, source))
         yield found
-        fewest = _FEWEST_KEYS if len(rests) > 2 else 1
-        heads = [(head, source) for rest, source in rests if (head := _filled(rest, source, fewest, reverse=reverse))]
+        heads = [(head, source) for rest, source in rests if (head := rest if rest[0] else _next(source))]
     for head, source in heads:
         yield [head]
         yield from ([chunk] for chunk in source if chunk[0])
@@ -126,13 +126,7 @@ def _next(source: Iterator[Chunk[V]]) -> Chunk[V] | None:
     return next((chunk for chunk in source if chunk[0]), None)
 
 
-def _filled(rest: Chunk[V], source: Iterator[Chunk[V]], fewest: int, *, reverse: bool) -> Chunk[V] | None:
-    """The rest of a chunk, joined with the source's next one if it is short. None if nothing is left."""
-    if not rest[0]:
-        return _next(source)
-    if len(rest[0]) >= fewest or (more := _next(source)) is None:
-        return rest
-    below, above = (more, rest) if reverse else (rest, more)
+def _joined(below: Chunk[V], above: Chunk[V]) -> Chunk[V]:
     return below[0] + above[0], below[1] + above[1]
 
 

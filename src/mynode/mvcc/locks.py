@@ -131,6 +131,8 @@ class LockNotes(Struct):
         predicates: see `Transaction.scan_for`. Exclusion constraints note them at every isolation level.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
+        is_copy: whether it inserts rows of a COPY.
+        loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
     """
 
@@ -148,6 +150,8 @@ class LockNotes(Struct):
     predicates: list[Predicate] = []
     reads_exactly: bool = False
     builds_online: bool = False
+    is_copy: bool = False
+    loaded: Set[bytes] = frozenset()
     statements: int = 0
     _most: int = MAX_ROW_LOCKS
 
@@ -160,7 +164,7 @@ class LockNotes(Struct):
 
     def need_all(self, keys: Sequence[bytes], modes: Modes) -> None:
         """Like `need` for each of these keys of one table."""
-        if (table := table_of(keys[0])) in self.whole:
+        if (table := table_of(keys[0])) in self.whole or (self.is_copy and table in self.loaded):
             self.need_whole(table, modes)
         else:
             for key in keys:

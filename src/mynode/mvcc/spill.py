@@ -34,7 +34,7 @@ _LEVEL_BITS: Final = 3
 """Runs are of one level if their sizes differ by less than 2 ** bits. So many make a run of the next level."""
 _WIDE_LEVEL_BITS: Final = 6
 _FEW_LOOKS: Final = 4_096
-"""Until searches have looked at so many runs, the levels are wide: many runs cost only searches, but merging is slow."""
+"""Until searches have looked at so many runs, the levels are wide: merging is slow, and saves only searches time."""
 _MOST_LEVELS: Final = 8
 _FINGERPRINTS: Final = 0xD7FF
 """One character each, below the surrogates. A block then seems to have one in a hundred of the keys that it lacks."""
@@ -206,7 +206,7 @@ class Spill:
         return key > self._highest.get(key[:TABLE_BYTES], b"")
 
     def append(self, savepoints: int, chunk: WriteChunk) -> None:
-        """Store and add writes of one table whose first key `is_beyond`. They may be newer than those of a later `add`."""
+        """Store and add writes of one table whose first key `is_beyond`. A later `add` may have older ones."""
         self._merge(self._appended, _LEVEL_BITS)
         self._appended.append((savepoints, run := self.write((chunk,))))
         self._note(run)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence, Set
 from typing import Any, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.mvcc.chunks import WriteChunk, merged
+from mynode.mvcc.chunks import WriteChunk, is_ascending, merged
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, table_of
 from mynode.mvcc.locks import FOR_KEY_SHARE, LockNotes, Predicate
@@ -165,14 +165,16 @@ class Transaction:
     def are_new(self, keys: Sequence[bytes]) -> bool:
         """Like `get` for each of these keys of one table, but faster: whether they all differ, and none has a value.
 
-        The answer is also False if the transaction has deleted one of them.
+        The answer is also False if the transaction has deleted one of them. The caller then writes them or reads them
+        again. So below SERIALIZABLE, where written keys are guarded, they need not enter the read set.
         """
         view = self.view
-        if len(set(keys)) < len(keys) or self.writes.has_any(keys):
+        ordered = sorted(keys)
+        if not is_ascending(ordered) or self.writes.has_any(ordered):
             return False
-        if self.record_reads:
+        if self.record_reads and self.records_searches:
             self._reads.add_keys(keys)
-        may_exist = view.tree.newest_exceeds(min(keys), max(keys) + b"\0", 0)
+        may_exist = view.tree.newest_exceeds(ordered[0], ordered[-1] + b"\0", 0)
         return not may_exist or all(view.get(key) is None for key in with_pauses(keys))
 
     def rely_on(self, keys: Sequence[bytes]) -> None:

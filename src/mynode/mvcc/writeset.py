@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.invariant import invariant
-from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES
+from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES, UNSTAGED_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
@@ -117,7 +117,10 @@ class WriteSet:
 
     def has_any(self, keys: Sequence[bytes]) -> bool:
         """Whether one of these keys of one table was written."""
-        return not self.values.keys().isdisjoint(keys) or (self.spill is not None and self.spill.has_any(keys))
+        return not self._lacks_all(keys) or (self.spill is not None and self.spill.has_any(keys))
+
+    def _lacks_all(self, keys: Sequence[bytes]) -> bool:
+        return not self.values or self.values.keys().isdisjoint(keys)
 
     def has_written_since(self, copy: WriteSet, key: bytes) -> bool:
         """Whether the key was written after the copy was made. A write of the same value to the file goes unnoticed."""
@@ -153,15 +156,18 @@ class WriteSet:
         values[key] = value
 
     def put_all(self, keys: Sequence[bytes], values: Sequence[bytes | None]) -> None:
-        """Like `put` for each of these different keys of one table, but faster."""
+        """Like `put` for each of these keys of one table, but faster. If a key is repeated, so is its size."""
         size_bytes = encoded_bytes(keys, values)
+        is_large = len(self.values) > UNSTAGED_WRITES and len(keys) >= _FEWEST_APPENDED
+        if is_large and self.spill is None and self.files is not None:
+            self._spill(self.files)  # Batches can then be appended.
         if self.spill is not None and self._can_append(self.spill, keys):
             self.spill.append(len(self._undo), (list(keys), list(values)))
             self._spilled = self._spilled[0] + len(keys), self._spilled[1] + size_bytes
             return
         if self.files is not None and self.held_bytes + size_bytes > self._full_bytes:
             self._make_room(keys[0], size_bytes)
-        if self.held_bytes + size_bytes > self._full_bytes or not self.values.keys().isdisjoint(keys):
+        if self.held_bytes + size_bytes > self._full_bytes or not self._lacks_all(keys):
             for key, value in zip(keys, values, strict=True):
                 self.put(key, value)
             return
@@ -175,7 +181,7 @@ class WriteSet:
     def _can_append(self, spill: Spill, keys: Sequence[bytes]) -> bool:
         """Whether the keys can go to the file at once, because they need no sorting and replace nothing."""
         is_next = len(keys) >= _FEWEST_APPENDED and spill.is_beyond(keys[0]) and is_ascending(keys)
-        return is_next and (not self.values or self.values.keys().isdisjoint(keys))
+        return is_next and self._lacks_all(keys)
 
     def _make_room(self, key: bytes, size_bytes: int) -> None:
         """Spill if that is possible, and check the limits of what stays in memory."""

@@ -16,8 +16,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 from functools import partial
-from itertools import accumulate, chain, repeat
-from operator import countOf
+from itertools import accumulate, chain
 from struct import Struct
 from typing import Final, NoReturn, TypeAlias
 
@@ -152,21 +151,19 @@ class TextReader:
             text = self._data[:end].decode(options.encoding)
         except UnicodeDecodeError:
             return []
-        lines = text.split("\n")
-        if (
-            "\r" in text
-            or "\\." in lines
-            or countOf(map(str.count, lines, repeat(options.delimiter)), count - 1) < len(lines)
-        ):
+        if "\r" in text or "\\.\n" in text or text.endswith("\\."):
             return []
-        fields: Sequence[str | None] = options.delimiter.join(lines).split(options.delimiter)
-        nulls = fields.count(options.null)
+        delimiter, lines = options.delimiter, text.count("\n") + 1
+        texts = text.replace("\n", f"{delimiter}\n{delimiter}").split(delimiter)  # Line ends become fields.
+        if len(texts) != lines * (count + 1) - 1 or texts[count :: count + 1] != ["\n"] * (lines - 1):
+            return []
+        del texts[count :: count + 1]
+        nulls = texts.count(options.null) if options.null in text else 0
         if options.quote in text if self._is_csv else text.count("\\") > (nulls if options.null == "\\N" else 0):
             return []
-        if nulls:
-            fields = [None if field == options.null else field for field in fields]
+        fields: Sequence[str | None] = [None if each == options.null else each for each in texts] if nulls else texts
         del self._data[: end + 1]
-        self.line, self._searched = self.line + len(lines), 0
+        self.line, self._searched = self.line + lines, 0
         return list(zip(*[iter(fields)] * count, strict=True))
 
     def rows(self) -> Iterator[Fields]:

@@ -1,6 +1,6 @@
 """Runs COPY: the client's data becomes INSERTs with many rows each, and the rows of a query become data.
 
-    client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 1,024 rows at a time ─► the session
+    client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 4,096 rows at a time ─► the session
 
 All rows of a COPY FROM are one transaction: the client's, or one of their own. But if `copy_from_atomic_enabled` is
 off, each INSERT is committed at once. The node reports how many rows of an INSERT succeeded. So an error belongs to the
@@ -36,7 +36,7 @@ from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import Category
 
-ROWS_AT_ONCE: Final = 1_024
+ROWS_AT_ONCE: Final = 4_096
 _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
 _HEADER_BYTES: Final = 5
@@ -223,10 +223,11 @@ class _Insert:
         """Take the next piece of data. Raises `StatementFailed` with the number of the line."""
         for start in range(0, len(data), RECEIVE_BYTES):
             self._reader.feed(data[start : start + RECEIVE_BYTES])
+            unread_bytes = self._reader.waiting_bytes
             if isinstance(self._reader, TextReader) and (rows := self._reader.plain_rows()):
                 self._waiting += rows
                 self._lines += range(self._reader.line - len(rows) + 1, self._reader.line + 1)
-                self._waiting_bytes += sum(map(len, filter(None, chain.from_iterable(rows))))
+                self._waiting_bytes += unread_bytes - self._reader.waiting_bytes
                 while self._is_full():
                     await self._insert()
             await self._take_rows()

@@ -30,13 +30,16 @@ that nobody continues costs writers its maintenance; it can be dropped like any 
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import pairwise
 from operator import add
 from typing import Final
 
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import discard, new_id, put_table
@@ -47,6 +50,7 @@ from mynode.relation.schema import Index, Table
 SCANNING: Final = "building index: scanning table"
 LOADING: Final = "building index: loading tuples in tree"
 """The phases of a build, with PostgreSQL's names."""
+_ROWS_AT_ONCE: Final = 2_048
 _MOST_BYTES: Final = MAX_TRANSACTION_BYTES // 4
 
 
@@ -113,33 +117,45 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
             raise IndexTooBigError(table, draft)
         batch = rows.indexed_values(records)
         if entries.is_plain:  # Nobody else can write to the index yet, so it needs no locks.
-            new = entries.keys_of(batch, keys)
-            target.put_all(list(map(add, new, keys)) if is_sorted else new, keys)
+            target.put_all(entries.keys_of(batch, keys), keys)
             continue
         for key, row in zip(keys, with_pauses(batch), strict=True):
             entries.add_existing(transaction, row, key)
+    if is_sorted and _add_in_order(transaction, entries, target, count) < count:
+        _report_duplicate(transaction, rows, entries, target)
     if is_sorted:
-        _add_in_order(transaction, rows, entries, target)
+        target.close()
 
 
-def _add_in_order(transaction: Transaction, rows: TableRows, entries: IndexEntries, sorter: WriteSet) -> None:
-    """Fill a unique index from entries whose keys are followed by those of their rows.
+def _add_in_order(transaction: Transaction, entries: IndexEntries, sorter: WriteSet, rows: int) -> int:
+    """Fill a unique index, and return the number of its entries. That is less than `rows` if there are duplicates.
 
-    In this order, duplicates are neighbours. In the order of the rows, each entry would need a search in the file.
+    Looking for a duplicate of each row would need a search in the file.
     """
     done = 0
-    for longer, values in sorter.chunks(entries.prefix, None) or ():
-        report(Progress(LOADING, done, len(sorter), rows.table.id, entries.index.id))
-        done += len(longer)
-        pause_if_due()
-        row_keys = list(filter(None, values))
-        keys = list(map(bytes.removesuffix, longer, row_keys))
-        if keys and entries.can_add(transaction, keys):
-            transaction.writes.put_all(keys, row_keys)
-            continue
-        for key in with_pauses(row_keys):
-            entries.add_existing(transaction, rows.read_again(transaction, key), key)
-    sorter.close()
+    for keys, row_keys in sorter.chunks(entries.prefix, None) or ():
+        for start in range(0, len(keys), _ROWS_AT_ONCE):
+            report(Progress(LOADING, done + start, rows, entries.table.id, entries.index.id))
+            pause_if_due()
+            transaction.writes.put_all(keys[start : start + _ROWS_AT_ONCE], row_keys[start : start + _ROWS_AT_ONCE])
+        done += len(keys)
+    return done
+
+
+def _report_duplicate(transaction: Transaction, rows: TableRows, entries: IndexEntries, sorter: WriteSet) -> None:
+    """Raise `UniqueViolationError` for the lowest values that several rows have, as PostgreSQL does.
+
+    With the key of its row after each entry, duplicates are neighbours.
+    """
+    sorter.forget(entries.prefix[:TABLE_BYTES])
+    for keys, records in rows.batches(transaction, SCANNING, entries.index.id):
+        sorter.put_all(list(map(add, entries.keys_of(rows.indexed_values(records), keys), keys)), keys)
+    found = (item for chunk in sorter.chunks(entries.prefix, None) or () for item in zip(*chunk, strict=True))
+    for (first, first_row), (second, second_row) in with_pauses(pairwise(found)):
+        if first_row and second_row and first.removesuffix(first_row) == second.removesuffix(second_row):
+            for key in (first_row, second_row):
+                entries.add_existing(transaction, rows.read_again(transaction, key), key)
+    unreachable("an index with fewer entries than rows has a duplicate")
 
 
 def unfinished(table: Table, draft: Index) -> Index | None:

@@ -16,7 +16,7 @@ the entry of the first, or conflicts with it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import count, islice, repeat
+from itertools import count, islice
 from typing import Final
 
 from mynode.base.errors import ErrorSubject
@@ -30,7 +30,7 @@ from mynode.relation.computed import Compute, RowTerms, index_expressions
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
 from mynode.relation.schema import Index, Table
 from mynode.values.compare import exact
-from mynode.values.key_codec import column_encoder
+from mynode.values.key_codec import column_encoder, encode_columns
 from mynode.values.text import format_text
 from mynode.values.types import Row, Value
 
@@ -79,14 +79,13 @@ class IndexEntries:
 
     def keys_of(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> list[bytes]:
         """The key of each row's entry, if the index `is_plain`. Raises `ProgramLimitExceededError`."""
-        columns = [[row[ordinal] for row in rows] for ordinal, _ in self._encoders]
-        if self.index.is_unique and any(None in column for column in columns):
+        if self.index.is_unique and any(None in [row[ordinal] for row in rows] for ordinal in self._columns):
             return list(map(self._key, rows, row_keys))
-        parts = [map(encode, column) for (_, encode), column in zip(self._encoders, columns, strict=True)]
-        ends = () if self.index.is_unique else ([key[ROW_PREFIX_BYTES:] for key in row_keys],)
-        keys = list(map(b"".join, zip(repeat(self.prefix), *parts, *ends)))
-        if len(longest := max(keys, key=len)) > MAX_KEY_BYTES:
-            raise self._too_long(longest)
+        keys = encode_columns(self.prefix, rows, self._encoders)
+        if not self.index.is_unique:
+            keys = [key + row_key[ROW_PREFIX_BYTES:] for key, row_key in zip(keys, row_keys, strict=True)]
+        if max(set(map(len, keys))) > MAX_KEY_BYTES:
+            raise self._too_long(max(keys, key=len))
         return keys
 
     def can_add(self, transaction: Transaction, keys: Sequence[bytes]) -> bool:

@@ -5,28 +5,31 @@ The record of a row (`relation.records`) holds all columns, including those of t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence, Sized
+from collections.abc import Callable, Collection, Iterator, Sequence, Set, Sized
 from copy import copy
+from functools import partial
 from itertools import compress
+from struct import Struct
 from typing import Final
 
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH
+from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
-from mynode.mvcc.decoded import Decoder
 from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog_codec import encode_table
 from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
-from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, row_prefix, table_record_key
+from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, ROW_PREFIX_BYTES, row_prefix, table_record_key
 from mynode.relation.paths import primary_key_encoder
 from mynode.relation.records import arranger, record_decoder, record_encoder, records_encoder, scan_decoder
 from mynode.relation.schema import Table
+from mynode.values.key_codec import encode_columns, encode_value
 from mynode.values.types import Row
 
 _FEWEST_BATCHED: Final = 8
+_NUMBERED_ROW: Final = Struct(f">{ROW_PREFIX_BYTES + ROW_ID_STATEMENT.size}sI")
 
 
 class TableRows:
@@ -72,7 +75,7 @@ class TableRows:
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
         self._key_columns = table.primary_key.columns if table.primary_key else ()
         self.encode_key = primary_key_encoder(table)
-        self._indexed: Decoder | None = None
+        self._indexed: Callable[[Sequence[bytes]], list[Row]] | None = None
 
     def without_values(self) -> TableRows:
         """The same rows for a query that needs no columns, such as count(*): each row is read as an empty one."""
@@ -136,9 +139,8 @@ class TableRows:
             return None
 
     def _keys_of(self, rows: Sequence[Row]) -> list[bytes]:
-        columns = [[row[ordinal] for row in rows] for ordinal in self._key_columns]
-        keys = list(map(self.encode_key, with_pauses(zip(*columns, strict=True))))
-        return keys if max(map(len, keys)) <= MAX_KEY_BYTES else list(map(self.key_of, rows))
+        keys = encode_columns(self.low, rows, [(ordinal, encode_value) for ordinal in self._key_columns])
+        return keys if max(set(map(len, keys))) <= MAX_KEY_BYTES else list(map(self.key_of, rows))
 
     def insert_at(self, transaction: Transaction, key: bytes, row: Row) -> None:
         """Add a row at a key that is known to be free, such as one from `row_ids`. Raises `UniqueViolationError`."""
@@ -183,20 +185,23 @@ class TableRows:
                 index.remove_all(transaction, rows, keys)
             transaction.writes.put_all(keys, [None] * len(keys))
 
-    def decode_all(self, records: Sequence[bytes]) -> list[Row]:
-        """The rows of these records."""
-        return self._arranged(scan_decoder(self.table, set()).decode(records))
+    def decoder(self, unused: Set[int]) -> Callable[[Sequence[bytes]], list[Row]]:
+        """A function from records to their rows. Values of the `unused` columns, except NULL, may be left encoded."""
+        if (arrange := self.arrange) is None:
+            return scan_decoder(self.table, unused).decode
+        decode = scan_decoder(self.table, set()).decode
+        return lambda records: list(map(arrange, decode(records)))
 
-    def _arranged(self, rows: list[Row]) -> list[Row]:
-        return rows if self.arrange is None else list(map(self.arrange, rows))
+    def keyed_columns(self) -> set[int]:
+        """The ordinals of the columns on which the keys of a row and of its index entries may depend."""
+        if not all(index.is_plain for index in self.indexes):
+            return set(range(len(self.table.columns)))
+        return {*self._key_columns, *(column.ordinal for index in self.table.indexes for column in index.columns)}
 
     def indexed_values(self, records: Sequence[bytes]) -> list[Row]:
         """The rows of these records. Columns that no index can need may be left encoded."""
-        if self._indexed is None:
-            used = {column.ordinal for index in self.table.indexes for column in index.columns}
-            is_known = all(index.is_plain for index in self.indexes) and self.arrange is None
-            self._indexed = scan_decoder(self.table, set(range(len(self.table.columns))) - used if is_known else set())
-        return self._arranged(self._indexed.decode(records))
+        self._indexed = self._indexed or self.decoder(set(range(len(self.table.columns))) - self.keyed_columns())
+        return self._indexed(records)
 
     def keeps_entries(self, assigned: Collection[int]) -> bool:
         """Whether an update of these columns certainly changes no index entry."""
@@ -211,7 +216,7 @@ class TableRows:
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
         """The keys and records of all rows, with pauses. They count as the progress of this phase."""
         done, total = 0, round(transaction.view.tree.estimated_count(self.low, self.high))
-        for run in transaction.scan_runs(self.low, self.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
+        for run in transaction.scan_runs(self.low, self.high, first=ROWS_PER_BATCH, longest=STAGED_PART_WRITES):
             report(Progress(phase, done, total and max(total, done), self.table.id, index_id))
             pause_if_due()
             if run[0]:
@@ -235,8 +240,7 @@ class TableRows:
         if next(search.scan(prefix, prefix + ABOVE * 5), None) is not None:
             last_key, _ = next(search.scan(self.low, self.high, reverse=True))
             now_us = ROW_ID.unpack_from(last_key, len(self.low))[0] + 1
-        low, pack = self.low, ROW_ID.pack
-        return lambda number: low + pack(now_us, statement, number)
+        return partial(_NUMBERED_ROW.pack, self.low + ROW_ID_STATEMENT.pack(now_us, statement))
 
     def _duplicate(self, row: Row) -> UniqueViolationError:
         primary_key = self.table.primary_key

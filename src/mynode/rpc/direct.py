@@ -7,7 +7,7 @@ A gRPC message consists of a byte that is 1 if it is compressed (which this serv
 bytes, big-endian, and its bytes.
 
 Messages travel in DATA frames of HTTP/2 (RFC 9113, section 6.1): 3 bytes of length, the type 0, a byte of flags, a
-stream id of 4 bytes, and the data. h2 takes longer for a frame than Raft takes for the message in it. So whole frames
+stream id of 4 bytes, and the data. h2 takes longer for a frame than Raft takes for the message in it. So frames
 without flags are read and written here, and h2 only counts their bytes. All other frames take the usual path.
 """
 
@@ -205,19 +205,40 @@ def buffer_of(stream: Stream) -> DirectBuffer:
     return buffer if isinstance(buffer, DirectBuffer) else unreachable("every stream has a `DirectBuffer`")
 
 
-def receive_plain_frames(processor: EventsProcessor, data: bytes) -> bytes:
-    """Hand the DATA frames at the beginning of `data` to their streams. Returns the rest, which is for h2."""
-    start, http2 = 0, http2_of(processor.connection)
-    while (body := start + _FRAME.size) <= len(data):
-        length_and_type, flags, stream_id = _FRAME.unpack_from(data, start)
-        size, stream = length_and_type >> 8, processor.streams.get(stream_id)
-        if length_and_type & 0xFF or flags or stream is None or body + size > len(data):
-            break
-        if not count_received(http2, stream_id, size):
-            break
-        start = body + size
-        stream.buffer.add(data[body:start], size)
-    return data[start:]
+class PlainFrames:
+    """Hands the DATA frames that a connection receives to their streams. A long one goes there piece by piece."""
+
+    __slots__ = ("_left", "_processor", "_stream_id")
+
+    def __init__(self, processor: EventsProcessor) -> None:
+        self._processor = processor
+        self._stream_id = self._left = 0
+        """The stream of the last frame, and how many of its bytes have not arrived yet."""
+
+    def receive(self, data: bytes) -> bytes:
+        """Take the DATA frames at the beginning of `data`. Returns the rest, which is for h2."""
+        processor = self._processor
+        start, http2 = self._continue(data) if self._left else 0, http2_of(processor.connection)
+        while (body := start + _FRAME.size) <= len(data):
+            length_and_type, flags, stream_id = _FRAME.unpack_from(data, start)
+            size, stream = length_and_type >> 8, processor.streams.get(stream_id)
+            if length_and_type & 0xFF or flags or stream is None or not count_received(http2, stream_id, size):
+                break
+            start = body + size
+            if start > len(data):
+                self._stream_id, self._left, size = stream_id, start - len(data), len(data) - body
+            stream.buffer.add(data[body:start], size)
+        return data[start:]
+
+    def _continue(self, data: bytes) -> int:
+        """Take what belongs to the last frame, and return its length. The stream may have been released meanwhile."""
+        size = min(self._left, len(data))
+        self._left -= size
+        if (stream := self._processor.streams.get(self._stream_id)) is None:
+            self._processor.connection.ack(self._stream_id, size)
+        else:
+            stream.buffer.add(data[:size], size)
+        return size
 
 
 def send_nowait(stream: Stream, message: bytes) -> bool:

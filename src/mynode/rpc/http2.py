@@ -43,7 +43,7 @@ from mynode.base.log_throttle import LogThrottle
 from mynode.base.process.forks import keep_from_children
 from mynode.base.security.cluster_token import Greeting
 from mynode.rpc.bridge import as_asyncio
-from mynode.rpc.direct import DirectBuffer, buffer_of, check_size, receive_plain_frames
+from mynode.rpc.direct import DirectBuffer, PlainFrames, buffer_of, check_size
 from mynode.rpc.internals import GracefulH2Connection, Servable, configuration, http2_of, incomplete_bytes
 
 log = structlog.get_logger(__name__)
@@ -319,6 +319,7 @@ class BoundedProtocol(H2Protocol):
         self._transport.set_write_buffer_limits(high=WRITE_BUFFER_BYTES)
         self.connection = BoundedConnection(http2, self._transport, config=self.config)
         self.processor = TolerantProcessor(self.handler, self.connection)
+        self._plain_frames = PlainFrames(self.processor)
         self._open_connections.add(self)
         self.connection.flush()
         self._begin_round()
@@ -334,7 +335,7 @@ class BoundedProtocol(H2Protocol):
             return
         self._silent_rounds = 0
         try:
-            data = receive_plain_frames(self.processor, data)
+            data = self._plain_frames.receive(data)
             if not data and self.connection.kept_bytes <= MIN_KEPT_BYTES and self.connection.write_ready.is_set():
                 return
             for event in self.connection.feed(data):

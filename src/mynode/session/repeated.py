@@ -19,7 +19,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, ROWS_PER_BATCH
+from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
@@ -58,7 +58,7 @@ def repeated(
 
     done = 0
     while done < len(every) and not (done and is_enough()):
-        portion = every[done : done + ROWS_PER_BATCH]
+        portion = every[done : done + STAGED_PART_WRITES]
         if not _run_all(begin_all, portion, writes):
             break
         done += len(portion)

@@ -242,6 +242,7 @@ class Coordinator:
         while True:
             statement = transaction.for_statement(busy)
             statement.notes.reads_exactly, statement.notes.recheck = reads_exactly, recheck
+            statement.notes.loaded = self._loaded
             if self.level is Level.REPEATABLE_READ:
                 statement.notes.open_newest = _NewestView()
             answer = _answer(work, statement)

@@ -20,7 +20,7 @@ from typing import Final
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.ids import LogIndex, NodeId, SessionId
 from mynode.base.limits import BUSY_KEYS_TOLD
-from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command
+from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command, is_staging
 from mynode.mvcc.keyspace import ADVISORY, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
@@ -75,7 +75,7 @@ def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Ite
 def commit_of(payload: bytes) -> Commit | None:
     """The command, if it commits a transaction. The state machine deals with invalid ones."""
     try:
-        command = decode_command(payload)
+        command = None if is_staging(payload) else decode_command(payload)
     except ProtocolViolationError:
         return None
     return command if isinstance(command, Commit) else None

@@ -1,8 +1,9 @@
 """Loads: below SERIALIZABLE, a transaction inserts any number of rows into a table without locking all of it.
 
-Beyond `limits.MAX_ROW_LOCKS`, new keys get no locks. They could only conflict with the same keys of somebody else, and
-the write set knows them all. So one guard stands for them: nobody else has written a key that this transaction writes.
-Its cost grows with what the others have changed, and COMMIT checks it behind the table's fence.
+Beyond `limits.MAX_ROW_LOCKS`, or `limits.MAX_COPIED_LOCKS` for a COPY, new keys get no locks. They could only conflict
+with the same keys of somebody else, and the write set knows them all. So one guard stands for them: nobody else has
+written a key that this transaction writes. Its cost grows with what the others have changed, and COMMIT checks it
+behind the table's fence.
 
 Of two transactions with the same unlocked key, the first to commit wins. The other gets 23505 from its COMMIT.
 

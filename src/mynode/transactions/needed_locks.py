@@ -32,7 +32,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_ROW_LOCKS
+from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.garbage import notes_within
 from mynode.mvcc.keyspace import CATALOG, ROWS, TABLE_BYTES, crowded, is_of_table, table_of
@@ -166,10 +166,11 @@ def needs_of(
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
     loads: Set[bytes] = frozenset()
-    if loaded or in_whole or len(rows) > room:
+    is_load = notes.is_copy and len(statement.writes) > MAX_COPIED_LOCKS
+    if loaded or in_whole or is_load or len(rows) > room:
         inserted = set() if records else _only_inserted(statement, rows, tables, known, max(room, 0)) - large
         counts = Counter(filter(known.__contains__, map(table_of, with_pauses(rows))))
-        grown = large | in_whole.keys() | (loaded & inserted)
+        grown = large | in_whole.keys() | (inserted if is_load else loaded & inserted)
         grown |= crowded(Counter({table: counts[table] for table in counts.keys() - grown}), max(room, 0))
         large, loads = grown - inserted, grown & inserted
         if loads:

@@ -54,13 +54,15 @@ from __future__ import annotations
 
 import math
 import uuid
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
-from struct import Struct
+from functools import lru_cache
+from struct import Struct, pack
 from typing import Final
 
 from mynode.base.invariant import unreachable
+from mynode.base.pausing import with_pauses
 from mynode.values.citext import Citext
 from mynode.values.datetimes import (
     MICROSECOND,
@@ -104,6 +106,7 @@ NULL_TAG: Final = 0xF0
 
 INTEGER_OFFSET: Final = 2**63
 _SIGN: Final = 2**63
+_SIGN_INVERTED: Final = bytes(byte ^ 0x80 for byte in range(256))
 _ALL_BITS: Final = 2**64 - 1
 
 _TAGGED_WORD: Final = Struct(">BQ")
@@ -188,6 +191,32 @@ def encode_key(values: Iterable[Value]) -> bytes:
     return b"".join(map(encode_value, values))
 
 
+def _encode_all(prefix: bytes, values: Sequence[Value], encode: Callable[[Value], bytes]) -> list[bytes]:
+    """The prefix followed by each of the values, as a `column_encoder` encodes it. Faster for the usual types."""
+    types = set(map(type, values)) if encode is encode_value else None
+    if types == {int}:
+        return _encode_integers(prefix + bytes((INTEGER_TAG,)), values)
+    if types == {str}:
+        head, texts = prefix + _TEXT, map(str, with_pauses(values))
+        return [head + text.encode().replace(b"\0", b"\0\xff") + b"\0" for text in texts]
+    return [prefix + encode(value) for value in with_pauses(values)]
+
+
+def _encode_integers(head: bytes, values: Sequence[Value]) -> list[bytes]:
+    """All are packed at once. Adding `INTEGER_OFFSET` is the same as inverting the sign bit."""
+    words, width = pack(f">{len(values)}q", *values), len(head) + _WORD.size
+    keys = bytearray(head.ljust(width) * len(values))
+    keys[len(head) :: width] = words[:: _WORD.size].translate(_SIGN_INVERTED)
+    for at in range(1, _WORD.size):
+        keys[len(head) + at :: width] = words[at :: _WORD.size]
+    return list(_splitter(width, len(values)).unpack(keys))
+
+
+@lru_cache(16)
+def _splitter(width: int, count: int) -> Struct:
+    return Struct(f"{width}s" * count)
+
+
 def encode_descending(value: Value) -> bytes:
     """The encoding of a value that is not NULL, for a descending column."""
     return (encode_value(value) + _VALUE_END).translate(INVERTED)
@@ -206,6 +235,17 @@ def column_encoder(*, descending: bool, nulls_first: bool) -> Callable[[Value], 
     null = null_encoding(descending=descending, nulls_first=nulls_first)
     encode = encode_descending if descending else encode_value
     return lambda value: null if value is None else encode(value)
+
+
+def encode_columns(
+    prefix: bytes, rows: Sequence[Sequence[Value]], columns: Iterable[tuple[int, Callable[[Value], bytes]]]
+) -> list[bytes]:
+    """The key of each row: the prefix, and its values at some ordinals, each of which has its `column_encoder`."""
+    first, *others = [
+        _encode_all(b"" if number else prefix, [row[ordinal] for row in rows], encode)
+        for number, (ordinal, encode) in enumerate(columns)
+    ]
+    return list(map(b"".join, zip(first, *others, strict=True))) if others else first
 
 
 def _encode_float(value: float) -> bytes:

@@ -104,7 +104,7 @@ EXTENSION_TYPES: Final = frozenset(
 
 _extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = msgpack.ExtType._make
 """Skips the checks of the constructor, which take longer than packing a row."""
-_NATIVE_TYPES: Final = frozenset((NoneType, bool, int, float, str, bytes))
+_NATIVE_TYPES: Final = frozenset((NoneType, bool, int, float, str, bytes, Ext))
 _FLAT_TYPES: Final = EXTENSION_TYPES | {NoneType, Json, Jsonb}
 _encode: Final = msgspec.msgpack.Encoder().encode
 _LAST_DIGIT: Final = ord("9")
@@ -167,6 +167,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(COLLATED_CODE, f"{value.rules}\0{value.text}".encode())
         case Citext():
             return msgpack.ExtType(CITEXT_CODE, value.text.encode())
+        case Ext():  # a value that a scan left encoded
+            return msgpack.ExtType(value.code, bytes(value.data))
         case ObjectId():
             return value.name
         case Record():
@@ -220,8 +222,8 @@ def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
         types = set(map(type, column))
         if types <= _NATIVE_TYPES:
             plain.append(column)
-        elif types == {Decimal} and "E" not in "".join(texts := list(map(str, column))).upper():
-            plain.append(map(Ext, repeat(NUMERIC_CODE), map(str.encode, texts)))
+        elif types == {Decimal} and b"E" not in (texts := " ".join(map(str, column)).encode()).upper():
+            plain.append(map(Ext, repeat(NUMERIC_CODE), texts.split()))
         elif types <= {date, NoneType}:
             plain.append(map(_date_extension, column))
         elif types <= _FLAT_TYPES:

@@ -8,9 +8,12 @@ import uuid
 from collections.abc import Callable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
-from functools import partial
+from functools import cache, partial
 from operator import methodcaller
-from typing import TYPE_CHECKING, Any, Final
+from types import GenericAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import msgspec
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
@@ -192,14 +195,32 @@ def text_parser(target: SqlType) -> Callable[[str], Value]:
 
 def parse_texts(texts: Sequence[str | None], target: SqlType) -> list[Value]:
     """`parse_text` for each text; None stays None. This is many times faster if all texts have the usual form."""
-    present = [text for text in texts if text is not None]
-    values = _parse_usual(present, target)
+    present = list(filter(None, texts))
+    if len(present) < len(texts):
+        present = [text for text in texts if text is not None]
+    values = _parse_integers(present, target) or _parse_usual(present, target)
     if values is None:
         values = [parse_text(text, target) for text in with_pauses(present)]
     if len(values) == len(texts):
         return values
     each = iter(values)
     return [None if text is None else next(each) for text in texts]
+
+
+def _parse_integers(texts: list[str], target: SqlType) -> list[Value] | None:
+    """What JSON accepts as an integer, SQL does too. Its decoder needs a fifth of the time of `int` and the checks."""
+    if (most := _MOST_INTEGERS.get(target)) is None:
+        return None
+    try:
+        values = _integers_decoder(most).decode(f"[{','.join(texts)}]")
+    except ValueError:
+        return None
+    return values if len(values) == len(texts) else None
+
+
+@cache
+def _integers_decoder(most: int) -> msgspec.json.Decoder[list[Value]]:
+    return msgspec.json.Decoder(GenericAlias(list, Annotated[int, msgspec.Meta(ge=-most - 1, le=most)]))
 
 
 def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:

@@ -13,7 +13,7 @@ from h2.exceptions import FlowControlError
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.rpc.direct import receive_plain_frames
+from mynode.rpc.direct import PlainFrames
 from mynode.rpc.internals import count_received, count_sent
 
 FRAME = b"\0\0\1\0\0\0\0\0\1x"
@@ -41,10 +41,11 @@ def test_the_same_bytes_arrive_wherever_reads_end(sent: list[tuple[bytes, int | 
     wire, arrived = client.data_to_send(), []
     stream = SimpleNamespace(buffer=SimpleNamespace(add=lambda data, _: arrived.append(data)))
     processor = SimpleNamespace(connection=SimpleNamespace(_connection=server), streams={1: stream})
+    frames = PlainFrames(processor)
     for start, end in pairwise([0, *sorted(cuts), None]):
-        events = server.receive_data(receive_plain_frames(processor, wire[start:end]))
+        events = server.receive_data(frames.receive(wire[start:end]))
         arrived += [event.data for event in events if isinstance(event, DataReceived)]
-    assert arrived == [data for data, _, _ in sent]
+    assert b"".join(arrived) == b"".join(data for data, _, _ in sent)
     assert server.inbound_flow_control_window == client.outbound_flow_control_window
     assert server.streams[1].inbound_flow_control_window == client.local_flow_control_window(1)
 

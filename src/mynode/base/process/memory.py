@@ -12,8 +12,8 @@ from mynode.base.limits import KIB
 _ROOT: Final = Path("/")
 _M_TRIM_THRESHOLD: Final = -1
 _M_MMAP_THRESHOLD: Final = -3
-_LARGE_BLOCK_BYTES: Final = 512 * KIB
-"""Larger than buffers for the network, which would otherwise cost two system calls each."""
+_LARGE_BLOCK_BYTES: Final = 2_048 * KIB
+"""Larger than buffers for the network and entries of the log, whose pages the system would otherwise map each time."""
 
 
 def available_bytes(root: Path = _ROOT) -> int | None:
@@ -88,7 +88,7 @@ class LinuxMemory:
         set_option = getattr(library, "mallopt", None)
         if set_option is not None:
             set_option(_M_MMAP_THRESHOLD, _LARGE_BLOCK_BYTES)
-            set_option(_M_TRIM_THRESHOLD, 2 * _LARGE_BLOCK_BYTES)
+            set_option(_M_TRIM_THRESHOLD, 4 * _LARGE_BLOCK_BYTES)
         self.tidy()  # If the imports had to compile, they have freed several megabytes.
 
     def taken_bytes(self) -> int:

@@ -40,7 +40,7 @@ from mynode.sql.execution.row_checks import completed
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
-from mynode.sql.plan.expressions import IsTruth
+from mynode.sql.plan.expressions import ColumnValue, IsTruth, columns_of
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
@@ -142,9 +142,9 @@ def _rewriting(
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
         numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
-        count = 1
+        count, decode = 1, old.decoder(_only_copied(node, new) if complete is None else set())
         for keys, records in old.batches(transaction, "rewriting table"):
-            batch = compute(old.decode_all(records), context)
+            batch = compute(decode(records), context)
             batch = [with_numbers(row, counters, context) for row in batch] if counters else batch
             batch = batch if complete is None else complete(batch, context)
             _refuse_nulls(table, batch, not_null)
@@ -153,6 +153,14 @@ def _rewriting(
             count += len(keys)
 
     return rewrite
+
+
+def _only_copied(node: plan.Rewrite, new: TableRows) -> set[int]:
+    """The ordinals of the old columns whose values nothing looks at, so that they can stay encoded."""
+    keyed = new.keyed_columns()
+    needed = [value for at, value in enumerate(node.values) if at in keyed or not isinstance(value, ColumnValue)]
+    used = columns_of(needed)
+    return {ordinal for ordinal, column in enumerate(node.columns) if column not in used}
 
 
 def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alteration) -> None:
@@ -165,8 +173,9 @@ def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alterati
     for foreign_key in after.foreign_keys:
         parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
         references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
+    decode = rows.decoder(set() if tests or references else set(range(len(table.columns))))
     for _, records in rows.batches(transaction, "checking rows"):
-        batch = rows.decode_all(records)
+        batch = decode(records)
         _refuse_nulls(table, batch, after.not_null)
         for name, test in tests:
             if test(batch, context):

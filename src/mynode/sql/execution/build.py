@@ -47,7 +47,6 @@ from mynode.sql.execution.context import (
     ExecutionContext,
     PerRow,
     RowsOf,
-    in_batches,
     letting_go,
     typed_if_deep,
 )
@@ -279,9 +278,7 @@ class Builder:
                 target, compute = self._target(node), Compiler().row_for_each(values)
                 if node.table.partitioning is not None:
                     return partitions.insert_all(node, self._partitioned, compute)
-                return lambda rows: changes.insert(
-                    target, lambda context: (compute(batch, context) for batch in in_batches(rows)), None
-                )
+                return lambda rows: changes.insert(target, lambda context: iter((compute(rows, context),)), None)
         return None
 
     def _returning(self, node: plan.Insert | plan.Update | plan.Delete) -> Returning | None:

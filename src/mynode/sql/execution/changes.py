@@ -63,6 +63,7 @@ def insert(target: Target, source: Batches, returning: Returning | None) -> Exec
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
+        transaction.notes.is_copy = context.deferral is not None and context.deferral.is_copying
         row_id = None if has_key else rows.row_ids(transaction, microseconds(context.now))
         count = 0
         returned = KeptBatches()
