@@ -152,9 +152,9 @@ def _report_duplicate(transaction: Transaction, rows: TableRows, entries: IndexE
         sorter.put_all(list(map(add, entries.keys_of(rows.indexed_values(records), keys), keys)), keys)
     found = (item for chunk in sorter.chunks(entries.prefix, None) or () for item in zip(*chunk, strict=True))
     for (first, first_row), (second, second_row) in with_pauses(pairwise(found)):
-        if first_row and second_row and first.removesuffix(first_row) == second.removesuffix(second_row):
-            for key in (first_row, second_row):
-                entries.add_existing(transaction, rows.read_again(transaction, key), key)
+        if first_row and second_row and (entry := first.removesuffix(first_row)) == second.removesuffix(second_row):
+            transaction.put(entry, first_row)
+            entries.add_existing(transaction, rows.read_again(transaction, second_row), second_row)
     unreachable("an index with fewer entries than rows has a duplicate")
 
 

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import random
+from random import Random
 
 import pytest
 
@@ -226,3 +227,24 @@ def test_long_values_move_with_their_keys_when_leaves_split_and_merge() -> None:
         (key(number), len(long) if number % 2 else 0) for number in range(300) if number % 3
     ]
     assert sum(len(node.long or ()) for node in nodes(tree.root) if isinstance(node, Leaf)) == 100
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_merge_has_the_result_of_single_puts(seed, monkeypatch) -> None:
+    for name, value in {"FAN_OUT": 8, "MIN_FILL": 2, "MERGE_FILL": 6}.items():
+        monkeypatch.setattr(f"mynode.storage.tree.{name}", value)
+    random, tree, model = Random(seed), Tree.empty(), {}
+    for version in range(1, 25):
+        editor, first, step, singly = tree.edit(), random.randrange(2_000), random.choice((1, 1, 2, 40)), []
+        keys = [b"%05d" % (first + step * number) for number in range(random.choice((1, 20, 300)))]
+        records = [(version, random.choice((None, b"", b"value"))) for _ in keys]
+        replaced, old, _ = editor.merge(keys, records, lambda _, key, __, singly=singly: singly.append(key))
+        assert singly == [key for key in keys if key in model and len(model[key][1] or b"") > 5]
+        assert list(zip(replaced, old, strict=True)) == [(k, model[k]) for k in keys if k in model and k not in singly]
+        assert dict(tree.scan(b"", None)) == model
+        model.update(zip(keys, records, strict=True))
+        model[keys[-1]] = version, bytes(3_000)
+        editor.put(keys[-1], *model[keys[-1]])
+        tree = editor.commit()
+        tree.check_invariants()
+    assert dict(tree.scan(b"", None)) == model
