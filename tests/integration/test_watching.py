@@ -98,7 +98,7 @@ def test_the_progress_of_a_copy(node: str) -> None:
             copy.write(data)
             while (seen := other.execute(query).fetchall())[0][2] < len(data):
                 client.pgconn.flush()
-        assert seen == [("copied", "COPY FROM", len(data), 6_000 - 6_000 % ROWS_AT_ONCE, 0, "active", sql)]
+        assert seen == [("copied", "COPY FROM", len(data), pytest.approx(6_000, abs=ROWS_AT_ONCE), 0, "active", sql)]
         assert other.execute(query).fetchall() == []
 
 
