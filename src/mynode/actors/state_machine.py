@@ -12,6 +12,7 @@ import trio
 from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.turns import LOOKS
 from mynode.actors.protocol import (
     Applied,
     ApplyEntries,
@@ -141,7 +142,8 @@ class StateMachineActor:
             except Exception as error:
                 log.critical("an entry could not be applied", index=self._machine.applying, cause=repr(error))
                 raise
-            await trio.lowlevel.checkpoint()
+            for _ in range(LOOKS):
+                await trio.lowlevel.checkpoint()
 
     def _serve_views(self) -> None:
         if not self._waiting:

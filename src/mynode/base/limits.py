@@ -63,7 +63,7 @@ STAGED_PART_BYTES: Final = 60 * KIB
 STAGED_ENTRY_WRITES: Final = 16_384
 STAGED_ENTRY_BYTES: Final = 768 * KIB
 """An entry with staged writes is full when it has so many."""
-FOLDED_LEAVES: Final = 128
+FOLDED_LEAVES: Final = 64
 """About how many existing leaves an entry may change that folds several parts."""
 MAX_STORED_RESULT_BYTES: Final = 1 * MIB
 """Up to this size, the rows that a writing statement returns are replicated, so that a retry gets the same result."""
@@ -220,8 +220,8 @@ IDLE_VIEW_S: Final = 60
 
 # --- replicated state -----------------------------------------------------------------------------------------------
 # These decide what entries do, so they must be the same on all nodes. Changing one changes the state machine.
-FOLDED_PARTS: Final = 32
-FOLDED_BYTES: Final = 3 * MIB // 2
+FOLDED_PARTS: Final = 16
+FOLDED_BYTES: Final = 1 * MIB
 """One entry folds parts until it has moved so many into the tree."""
 MAX_OUTCOMES: Final = 100_000
 """The number of sessions whose last outcome the replicated outcome table keeps."""
@@ -323,6 +323,8 @@ DECODED_COLUMNS_BYTES: Final = 512 * MIB
 PAGE_CACHE_BYTES: Final = 256 * MIB
 """Memory for tree nodes that are in the page file. Changes since the last checkpoint need additional memory."""
 
+WRITE_BEHIND_BYTES: Final = 2 * MIB
+"""After so many bytes were written to a file, the system is told to begin writing them to the disk."""
 CHECKPOINT_BYTES: Final = 64 * MIB
 """A checkpoint begins after entries with this many bytes, since their changes are only in memory until then."""
 CHECKPOINT_ENTRIES: Final = 50_000

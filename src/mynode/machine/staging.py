@@ -33,7 +33,7 @@ from mynode.mvcc.past import Past
 from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
-_WRITES_AT_ONCE: Final = 1_536
+_WRITES_AT_ONCE: Final = 1_024
 """A fold pauses after so many."""
 
 

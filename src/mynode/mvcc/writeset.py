@@ -345,7 +345,7 @@ class WriteSet:
     def _keys_in(self, low: bytes, high: bytes | None) -> list[bytes]:
         keys = self._sorted_keys
         if keys is None:
-            keys = self._sorted_keys = sorted(self.values)
+            keys = self._sorted_keys = sorted(self.values) if self.spill is None else _sorted(self.values)
         elif len(self._new_keys) <= _INSERTED_KEYS:
             for key in self._new_keys:
                 insort(keys, key)
@@ -431,8 +431,20 @@ def _in_portions(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
 
 
 def _sorted(keys: Iterable[bytes]) -> list[bytes]:
-    """Like `sorted`, but the only long step is the merge of sorted parts, which takes a fifth of the time."""
-    return sorted(chain.from_iterable(map(sorted, _in_portions(keys))))
+    """Like `sorted`, but with pauses: it sorts portions, and merges them range by range."""
+    portions = list(map(sorted, _in_portions(keys)))
+    if len(portions) <= 1:
+        return portions[0] if portions else []
+    step = _KEYS_AT_ONCE // len(portions) + 1
+    limits = sorted(chain.from_iterable(portion[::step] for portion in portions))[len(portions) :: len(portions)]
+    cuts = [[0, *[bisect_left(portion, limit) for limit in limits], len(portion)] for portion in portions]
+    found: list[bytes] = []
+    for at in range(len(limits) + 1):
+        pause_if_due()
+        found += sorted(
+            chain.from_iterable(each[cut[at] : cut[at + 1]] for each, cut in zip(portions, cuts, strict=True))
+        )
+    return found
 
 
 def _length(before: _Before) -> int:

@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 import operator
+import sys
 from collections.abc import Callable, Hashable
 from decimal import Decimal
 from typing import Any, Final, TypeAlias
@@ -108,6 +109,12 @@ class ArrayKey:
         return (len(self.value) > len(other.value)) - (len(self.value) < len(other.value))
 
 
+LONG_KEY_CHARS: Final = 1_024
+"""Texts and bytes of at least this length are compared by `LongKey`."""
+AFTER_TEXTS: Final = chr(sys.maxunicode) * LONG_KEY_CHARS
+"""The sort key of a NULL that comes after all texts."""
+
+
 class LongKey:
     """The sort key for a long text or long bytes.
 
@@ -133,6 +140,8 @@ class LongKey:
 
     def _compared(self, other: object, compare: Callable[[Any, Any], bool]) -> bool:
         pause_if_due()
+        if other is AFTER_TEXTS:
+            return compare(0, 1)
         return compare(self.value, other.value if isinstance(other, LongKey) else other)
 
 

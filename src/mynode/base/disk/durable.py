@@ -6,11 +6,17 @@ and sync the directory.
 
 from __future__ import annotations
 
+import ctypes
 import errno
 import fcntl
 import os
 import sys
+from collections.abc import Callable
+from functools import cache
 from pathlib import Path
+from typing import Final
+
+_SYNC_FILE_RANGE_WRITE: Final = 2
 
 if sys.platform == "darwin":
 
@@ -34,6 +40,25 @@ else:
     def sync_data(descriptor: int) -> None:
         """Sync the content and the size of a file, but not its time stamps."""
         os.fdatasync(descriptor)
+
+
+def start_writing(descriptor: int) -> None:
+    """Let the system begin to write what has changed in a file, without waiting. Promises nothing, and raises nothing.
+
+    Otherwise it writes much at once, and a sync of the raft log waits behind all of that. The next sync of this file
+    still reports any error.
+    """
+    if (call := _sync_file_range()) is not None:
+        call(descriptor, 0, 0, _SYNC_FILE_RANGE_WRITE)
+
+
+@cache
+def _sync_file_range() -> Callable[[int, int, int, int], int] | None:
+    """Only Linux has this function, and Python does not offer it."""
+    call = getattr(ctypes.CDLL(None), "sync_file_range", None)
+    if call is not None:
+        call.argtypes = ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint
+    return call
 
 
 def sync_path(path: Path) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from mynode.base.disk import disk_error, durable, read_fully, write_fully
 from mynode.base.errors import DiskError
+from mynode.base.limits import WRITE_BEHIND_BYTES
 from mynode.base.process.forks import keep_from_children
 
 
@@ -27,6 +28,7 @@ class RealFile:
     def __init__(self, path: Path, flags: int) -> None:
         self._name = path.name
         self._fd: int | None = None
+        self._waiting_bytes = 0
         self._fd = os.open(path, flags | os.O_RDWR | os.O_CLOEXEC, 0o640)
         keep_from_children(self)
 
@@ -58,12 +60,17 @@ class RealFile:
             write_fully(lambda at, rest: os.pwrite(fd, rest, at), offset, data)
         except OSError as error:
             raise disk_error(error, "write", self._name) from error
+        self._waiting_bytes += len(data)
+        if self._waiting_bytes >= WRITE_BEHIND_BYTES:
+            self._waiting_bytes = 0
+            durable.start_writing(fd)
 
     def truncate(self, length: int) -> None:
         with _typed_errors("truncate", self._name):
             os.ftruncate(self._open_fd(), length)
 
     def sync(self) -> None:
+        self._waiting_bytes = 0
         try:
             durable.sync_data(self._open_fd())
         except OSError as error:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib import import_module
+from threading import Thread
 from typing import Any
 
 from mynode.base.errors import LoadError
+from mynode.base.pausing import join
 
 
 @contextmanager
@@ -33,6 +35,24 @@ class LateModule:
     def __getattr__(self, name: str) -> Any:
         with late_import(self._purpose):
             return getattr(import_module(self._module), name)
+
+
+class LargeLateModule(LateModule):
+    """A module whose import would hold up the node. So a thread imports it, and the statements that need it pause."""
+
+    _thread: Thread | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        if self._thread is None:
+            self._thread = Thread(target=self._try_import, name="import", daemon=True)
+            with suppress(RuntimeError):  # No more threads can be started.
+                self._thread.start()
+        join(self._thread)
+        return super().__getattr__(name)
+
+    def _try_import(self) -> None:
+        with suppress(ImportError, OSError):  # The statement tries again, and reports the error.
+            import_module(self._module)
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LateModule
+from mynode.base.process.imports import LargeLateModule
 from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
@@ -89,7 +89,7 @@ from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYP
 if TYPE_CHECKING:
     from mynode.sql.execution.vectors import build as vectors
 else:
-    vectors = LateModule("mynode.sql.execution.vectors.build", "large scans")
+    vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
 
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)

@@ -33,8 +33,8 @@ from mynode.sql.plan.expressions import (
     PlanColumn,
     is_volatile,
 )
-from mynode.values.compare import order_key_for
-from mynode.values.types import INTEGERS, SHORT_TYPES, WITH_NAN, Row, Value, is_comparable
+from mynode.values.compare import AFTER_TEXTS, LONG_KEY_CHARS, order_key_for
+from mynode.values.types import INTEGERS, SHORT_TYPES, TEXT, VARCHAR, WITH_NAN, Row, Value, is_comparable
 
 RowsFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Row]]
 """Computes new rows from a batch of rows."""
@@ -52,8 +52,6 @@ KeysFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Any]]
 PairsFunction: TypeAlias = Callable[[Iterable[tuple[Row, Sequence[Row] | None]], Context], list[Row]]
 """Computes result rows from left rows, each given with the list of its partners or with None."""
 
-_LONG_KEY: Final = 1_024
-"""Texts and bytes of at least this length are compared by `LongKey`, which can pause."""
 
 _SHORT_LOOP_CHARS: Final = 300
 """A loop of this length without calls takes less than a microsecond for each row."""
@@ -226,14 +224,17 @@ class Compiler:
         code = self._source.value(value)
         given = "v" if code.nullable else f"(v := {code.text})"
         if value.type in OF_ANY_LENGTH:
-            key = f"(v if len({given}) < {_LONG_KEY} else LongKey(v))"
+            key = f"(v if len({given}) < {LONG_KEY_CHARS} else LongKey(v))"
         elif value.type in WITH_NAN:
             key = f"nan_last({given})"
         elif value.type.element is not None or value.type.fields:
             key = f"{self._source.global_name(order_key_for(value.type))}({given})"
         else:
             key = "v" if code.nullable else code.text
-        if code.nullable:
+        if code.nullable and value.type in (TEXT, VARCHAR):  # Texts are compared several times as fast as tuples.
+            null, known = ("''", f"({key} or '\\0')") if nulls_are < 0 else (self._source.global_name(AFTER_TEXTS), key)
+            key = f"({null} if (v := {code.text}) is None else {known})"
+        elif code.nullable:
             is_integer = value.type in INTEGERS  # integers can be compared with infinity, which is faster than tuples
             null = f"{nulls_are}e999" if is_integer else f"({nulls_are},)"
             known = key if is_integer or value.type in WITH_NAN else f"(0, {key})"

@@ -14,6 +14,7 @@ from __future__ import annotations
 import pickle
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
+from decimal import Decimal
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
 
@@ -33,6 +34,7 @@ T = TypeVar("T")
 _BACKLOG_ROWS: Final = 64
 _LOADED_BLOCKS: Final = 32
 """Enough for the functions of a window, which each read at a few places that move forwards."""
+_WITH_NANS: Final = frozenset((tuple, list, Record, float, Decimal))
 _PICKLED_NANS: Final = (b"NaN", b"G\x7f\xf8", b"G\xff\xf8")
 
 
@@ -219,7 +221,8 @@ class Backlog:
 
 def _unpickled(data: bytes) -> list[Any]:
     items: list[Any] = pickle.loads(data)
-    return list(map(_with_canonical_nans, items)) if any(map(data.__contains__, _PICKLED_NANS)) else items
+    has_nan = not _WITH_NANS.isdisjoint(map(type, items)) and any(map(data.__contains__, _PICKLED_NANS))
+    return list(map(_with_canonical_nans, items)) if has_nan else items
 
 
 def _with_canonical_nans(item: Any) -> Any:

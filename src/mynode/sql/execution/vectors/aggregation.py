@@ -125,6 +125,8 @@ def _extreme(aggregate: Aggregate, vector: Vector, groups: Ordinals, count: int)
 
 def _by_python(aggregate: Aggregate, vector: Vector, groups: Ordinals, count: int) -> Vector:
     """For an aggregate whose state is None or a value that it can take again."""
+    if count == 1:
+        return Objects.of([aggregate.step(None, [each for each in as_objects(vector).to_list() if each is not None])])
     values: list[list[Any]] = [[] for _ in range(count)]
     for group, value in with_pauses(zip(groups.tolist(), as_objects(vector).to_list(), strict=True)):
         if value is not None:
