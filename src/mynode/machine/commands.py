@@ -36,8 +36,8 @@ A command is a msgpack array that begins with a tag:
 
 from __future__ import annotations
 
-from itertools import chain, pairwise
-from operator import lt
+from itertools import chain
+from operator import attrgetter, lt
 from typing import Annotated, Final, TypeAlias, assert_never
 
 import msgpack
@@ -63,6 +63,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.writeset import Write
 
 _LAST_TAG: Final = 9
+_session_of: Final = attrgetter("session")
 _Positive: TypeAlias = Annotated[int, Meta(ge=1, le=2**63 - 1)]
 _Session: TypeAlias = Annotated[SessionId, Meta(min_length=16, max_length=16)]
 _Reads: TypeAlias = tuple[list[bytes], list[bytes | None], list[bytes]]
@@ -316,7 +317,7 @@ def decode_command(payload: bytes) -> Command:
             return TransactionCommand(
                 flat.session, flat.sequence, flat.floor, flat.view, reads, writes, flat.result, flat.parts, flat.staged
             )
-        case _FlatBatch() if all(first.session < second.session for first, second in pairwise(flat.requests)):
+        case _FlatBatch() if _ascend(list(map(_session_of, flat.requests))):
             return BatchCommand(flat.view, _read_set(*flat.reads), _writes(flat.writes), flat.requests)
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
@@ -377,11 +378,15 @@ def _writes(flat: list[bytes | None]) -> tuple[Write, ...]:
 
 def _written_keys(flat: list[bytes | None]) -> list[bytes]:
     keys = _keys(flat)
-    if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and all(map(lt, keys, keys[1:]))):
+    if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and _ascend(keys)):
         raise ProtocolViolationError(
             "the command's keys are not in ascending order, or belong to the state machine itself"
         )
     return keys
+
+
+def _ascend(keys: list[bytes]) -> bool:
+    return all(map(lt, keys, keys[1:]))
 
 
 def _keys(flat: list[bytes | None]) -> list[bytes]:

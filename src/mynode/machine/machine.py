@@ -21,6 +21,7 @@ from mynode.machine.commands import (
     DrawCommand,
     FoldCommand,
     PartCommand,
+    Request,
     RetainCommand,
     StageCommand,
     TransactionCommand,
@@ -232,7 +233,7 @@ class Machine:
                 result = msgpack.packb(first)
             case _:
                 assert_never(command)
-        self._outcomes.store(editor, command.session, command.sequence, version, result)
+        self._outcomes.store(editor, (Request(command.session, command.sequence, command.floor, result),), version)
         return Committed(version, result, replayed=False)
 
     def _apply_batch(
@@ -245,7 +246,7 @@ class Machine:
         failure = yield from self._validate_and_write(editor, version, command)
         if failure is not None:
             return failure
-        self._outcomes.store_all(editor, command.requests, version)
+        self._outcomes.store(editor, command.requests, version)
         return Committed(version, b"", replayed=False)
 
     def _validate_and_write(

@@ -25,15 +25,12 @@ from mynode.base.remote_errors import error_from_wire
 from mynode.machine.commands import Request
 from mynode.mvcc import keyspace
 from mynode.mvcc.view import ReadView
-from mynode.storage.nodes import LONG_VALUE_BYTES, Record
+from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
 HORIZON_KEY: Final = keyspace.MACHINE + b"\x01"
 _SESSIONS: Final = keyspace.MACHINE + b"\x02"
 _SESSIONS_END: Final = keyspace.MACHINE + b"\x03"
-_FEW: Final = 4
-_SHORT: Final = LONG_VALUE_BYTES - 16
-"""With a result of this length, a record still stays in its leaf."""
 
 
 class Committed(Frozen):
@@ -101,11 +98,12 @@ def stored_outcome(
     """
     record = view.tree.get(_SESSIONS + session)
     if record is None:
-        return _FORGOTTEN if floor is not None and floor < _horizon(view.tree) else None
+        return _FORGOTTEN if floor is not None and floor < horizon(view.tree) else None
     return _outcome_in(record, sequence)
 
 
-def _horizon(tree: TreeReader) -> Version:
+def horizon(tree: TreeReader) -> Version:
+    """The newest version of all evicted outcomes."""
     record = tree.get(HORIZON_KEY)
     return 0 if record is None or record[1] is None else int.from_bytes(record[1], "big")
 
@@ -152,7 +150,7 @@ class OutcomeTable:
         self._last_used: OrderedDict[SessionId, Version] = OrderedDict((session, version) for version, session in found)
         self._sequences: dict[SessionId, int] = {}
         """The sequence numbers of the outcomes that this object has stored. They save a new command a look-up."""
-        self.horizon = _horizon(tree)
+        self.horizon = horizon(tree)
 
     def __len__(self) -> int:
         return len(self._last_used)
@@ -165,34 +163,16 @@ class OutcomeTable:
             return _outcome_in(tree.get(outcome_key(session)), sequence)
         return _FORGOTTEN if floor < self.horizon else None
 
-    def store(self, editor: TreeEditor, session: SessionId, sequence: int, version: Version, result: bytes) -> None:
-        """Keep the outcome of a request that commits as `version`.
-
-        `version` is newer than all earlier ones, except that the requests of one batch share a version.
-        """
-        editor.put(outcome_key(session), version, msgpack.encode([sequence, result]))
-        last_used = self._last_used
-        last_used[session], self._sequences[session] = version, sequence
-        last_used.move_to_end(session)
-        if len(last_used) > self._capacity:
-            self._evict(editor, version)
-
-    def store_all(self, editor: TreeEditor, requests: Sequence[Request], version: Version) -> None:
-        """Like `store` for each request of a batch. They are sorted by session, so most share their way to a leaf."""
-        last_used, sequences = self._last_used, self._sequences
-        if len(requests) < _FEW or any(each.session not in last_used or len(each.result) > _SHORT for each in requests):
-            for request in requests:
-                self.store(editor, request.session, request.sequence, version, request.result)
-            return
-        keys: list[bytes] = []
-        records: list[Record] = []
+    def store(self, editor: TreeEditor, requests: Sequence[Request], version: Version) -> None:
+        """Keep the outcomes of the requests that commit as `version`, the newest so far. They are sorted by session."""
+        last_used, sequences, encode = self._last_used, self._sequences, msgpack.encode
+        editor.put_all([(_SESSIONS + each.session, encode([each.sequence, each.result])) for each in requests], version)
         for request in requests:
             session = request.session
-            keys.append(_SESSIONS + session)
-            records.append((version, msgpack.encode([request.sequence, request.result])))
             last_used[session], sequences[session] = version, request.sequence
             last_used.move_to_end(session)
-        editor.merge(keys, records, lambda *_: None)
+        if len(last_used) > self._capacity:
+            self._evict(editor, version)
 
     def _evict(self, editor: TreeEditor, version: Version) -> None:
         while len(self._last_used) > self._capacity:

@@ -538,9 +538,9 @@ class TreeEditor(TreeReader):
         self,
         writes: Iterable[tuple[bytes, bytes | None]],
         version: Version,
-        before_put: Callable[[TreeEditor, bytes, Version], None],
+        before_put: Callable[[TreeEditor, bytes, Version], None] | None = None,
     ) -> None:
-        """Like `put` for each key and value, but new keys that go into one leaf share the way down from the root.
+        """Like `put` for each key and value, but keys that go into one leaf share the way down from the root.
 
         `before_put` is called at least for the keys that have a record. It may edit the tree.
         """
@@ -549,18 +549,23 @@ class TreeEditor(TreeReader):
             if leaf is not None and value is not None and len(value) <= LONG_VALUE_BYTES:
                 keys = leaf.keys
                 slot = bisect_left(keys, key)
-                if 0 < slot < len(keys) < FAN_OUT and keys[slot] != key:
-                    keys.insert(slot, key)
-                    leaf.records.insert(slot, (version, value))
-                    self.count += 1
-                    continue
-            before_put(self, key, version)
+                if 0 < slot < len(keys):
+                    if keys[slot] != key and len(keys) < FAN_OUT:
+                        keys.insert(slot, key)
+                        leaf.records.insert(slot, (version, value))
+                        self.count += 1
+                        continue
+                    if before_put is None and keys[slot] == key and not leaf.long:
+                        leaf.records[slot] = (version, value)
+                        continue
+            if before_put is not None:
+                before_put(self, key, version)
             leaf = self.put(key, version, value)
 
     def put(self, key: bytes, version: Version, value: bytes | None) -> Leaf | None:
         """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down.
 
-        Returns the leaf, for `put_all`, if the key is new and the leaf was not split.
+        Returns the leaf, for `put_all`, unless it is packed or was split.
         """
         owner = self._owner
         long = None
@@ -595,7 +600,7 @@ class TreeEditor(TreeReader):
                 self._drop_long_value(node, key)
             if long is not None:
                 node.long = {**(node.long or {}), key: long}
-            return None
+            return node
         keys.insert(slot, key)
         node.records.insert(slot, (version, value))
         if long is not None:
