@@ -191,6 +191,11 @@ def encode_key(values: Iterable[Value]) -> bytes:
     return b"".join(map(encode_value, values))
 
 
+def encode_values(values: Sequence[Value]) -> list[bytes]:
+    """`encode_value` for each of the values."""
+    return _encode_all(b"", values, encode_value)
+
+
 def _encode_all(prefix: bytes, values: Sequence[Value], encode: Callable[[Value], bytes]) -> list[bytes]:
     """The prefix followed by each of the values, as a `column_encoder` encodes it. Faster for the usual types."""
     types = set(map(type, values)) if encode is encode_value else None

@@ -58,6 +58,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
 from functools import cache, lru_cache
+from operator import attrgetter
 from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
 
@@ -205,6 +206,9 @@ class SqlType:
     def __hash__(self) -> int:
         return hash(self.name)
 
+    def __eq__(self, other: object) -> bool:
+        return type(other) is SqlType and self.name == other.name and _all_of(self) == _all_of(other)
+
     @property
     def base(self) -> SqlType:
         """The type without modifiers. Expressions have this type."""
@@ -224,6 +228,7 @@ class SqlType:
         return self.modifiers[0] + (_HEADER_BYTES if self.base in TEXTS or self.collation else 0)
 
 
+_all_of: Final = attrgetter(*SqlType.__dataclass_fields__)
 _HEADER_BYTES: Final = 4
 """In the modifiers of VARCHAR, CHAR and NUMERIC, PostgreSQL also counts the header of a value."""
 

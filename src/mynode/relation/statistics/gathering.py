@@ -6,8 +6,11 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from hashlib import blake2b
+from itertools import compress
 from math import sqrt
+from operator import is_not, itemgetter
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -25,7 +28,7 @@ from mynode.relation.statistics.records import (
 )
 from mynode.relation.statistics.sampling import Sample
 from mynode.values.compare import has_labels
-from mynode.values.key_codec import encode_value
+from mynode.values.key_codec import encode_values
 from mynode.values.sizes import value_bytes
 from mynode.values.types import JSONB, SHORT_TYPES, SqlType, Value, has_rows, is_comparable
 
@@ -51,7 +54,7 @@ def analyze(
     new = {column.slot: old[column.slot] for column in table.columns if column.slot in old and blocks}
     for ordinal in ordinals if blocks else ():
         column = table.columns[ordinal]
-        values = ([row[ordinal] for row in block] for block in blocks)
+        values = (list(map(itemgetter(ordinal), block)) for block in blocks)
         new[column.slot] = encode(distribution(column.type, values, sample.table_rows))
     for slot in old.keys() - new.keys():
         transaction.delete(column_key(table.id, slot))
@@ -89,21 +92,25 @@ class _Counts:
         is_short, has_keys = type_.base in SHORT_TYPES, _has_keys(type_) and type_.base is not JSONB
         for block in blocks:
             pause_if_due()
-            present = [value for value in block if value is not None]
+            present = list(filter(partial(is_not, None), block))
             self.sampled += len(block)
             self.nulls += len(block) - len(present)
             short = present
-            if not is_short or not has_keys:
+            if not has_keys or not (is_short or _are_short_texts(present)):
                 sizes = list(map(value_bytes, present))
                 short = [value for value, size in zip(present, sizes, strict=True) if size <= LONGEST_BYTES]
                 short = short if has_keys else []
                 self.size_bytes += sum(size for size in sizes if size > LONGEST_BYTES or not has_keys)
                 self.uncounted += len(present) - len(short)
-            keys = list(map(encode_value, short))
+            keys = encode_values(short)
             self.size_bytes += sum(map(len, keys)) - len(keys)
             self.rows.update(keys)
             self.blocks.update(set(keys))
             self.values.update(zip(keys, short, strict=True))
+
+
+def _are_short_texts(values: Sequence[Value]) -> bool:
+    return set(map(type, values)) == {str} and max(map(str.__sizeof__, values)) <= LONGEST_BYTES
 
 
 def _has_keys(type_: SqlType) -> bool:
@@ -146,11 +153,8 @@ def _common(counts: _Counts, *, is_whole: bool) -> list[bytes]:
     if len(counts.rows) > _MOST_COMMON:
         mean = counts.rows.total() / len(counts.rows)
         least = mean + 4 * sqrt(mean)
-    frequent = [
-        (-rows, key)
-        for key, rows in with_pauses(counts.rows.items())
-        if rows > least and counts.blocks[key] >= fewest_blocks
-    ]
+    repeated = compress(counts.rows, map(least.__lt__, counts.rows.values()))
+    frequent = [(-counts.rows[key], key) for key in with_pauses(repeated) if counts.blocks[key] >= fewest_blocks]
     return [key for _, key in sorted(frequent)[:_MOST_COMMON]]
 
 
@@ -159,7 +163,9 @@ def _bounds(rows: Counter[bytes], common: Collection[bytes]) -> list[bytes]:
     different = rows.keys() - common
     if len(different) < 2:
         return []
-    keys = [key for key in with_pauses(rows.elements()) if key in different]
+    pause_if_due()
+    keys = list(filter(different.__contains__, rows.elements()))
+    pause_if_due()
     ordered = sorted(keys[:: 1 + len(keys) // _MOST_SORTED])
     ordered[0], ordered[-1] = min(different), max(different)
     buckets = min(_BUCKETS, len(different) - 1)

@@ -6,8 +6,9 @@ counter of changed rows would have to be written by all transactions, or be lost
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import islice
+from collections.abc import Iterator, Sequence
+from itertools import chain, islice
+from operator import itemgetter
 from random import Random
 from typing import Final, TypeAlias
 
@@ -62,7 +63,7 @@ def sample_of(transaction: Transaction, table: Table, parts: Sequence[Table]) ->
     kept = _Blocks(most_rows=min(SAMPLE_LEAVES * FAN_OUT, SAMPLE_VALUES // max(1, len(table.columns))))
     rows = read_bytes = read_leaves = 0
     for part, start, end in leaves:
-        records = (record for _, record in source.scan(start, end))
+        records = _records(source, start, end)
         while block := list(islice(records, FAN_OUT)):
             pause_if_due()
             rows += len(block)
@@ -73,6 +74,12 @@ def sample_of(transaction: Transaction, table: Table, parts: Sequence[Table]) ->
             break
     blocks = [_decoded(block, part, table) for part, block in kept.blocks]
     return Sample(blocks, round(rows * all_leaves / max(1, read_leaves)))
+
+
+def _records(source: Transaction | ReadView, low: bytes, high: bytes) -> Iterator[bytes]:
+    if isinstance(source, ReadView):
+        return chain.from_iterable(map(itemgetter(1), source.scan_leaves(low, high)))
+    return map(itemgetter(1), source.scan(low, high))
 
 
 def _leaves(tree: Tree, spans: Sequence[_Span], random: Random) -> tuple[list[_Span], float]:
@@ -147,6 +154,6 @@ def changes_of(tree: Tree, table_id: int) -> Changes:
         record for each in ranges for leaf, first, end in plain.leaves(*each) for record in leaf.records[first:end]
     ]
     weight = leaves / max(1, len(ranges))
-    rows = sum(value is not None for _, value in records)
-    changed = sum(version > since for version, _ in records)
+    rows = len(records) - list(map(itemgetter(1), records)).count(None)
+    changed = sum(map(since.__lt__, map(itemgetter(0), records)))
     return Changes(round(rows * weight), round(changed * weight + overlaid), is_settled=not overlaid)
