@@ -6,12 +6,15 @@ import gc
 import os
 import signal
 import sys
+import time
+from typing import Final
 
 import structlog
 import trio
 
 from mynode.base.errors import ConfigError
 from mynode.base.limits import SWITCH_INTERVAL_S
+from mynode.base.process.huge_pages import move_to_huge_pages
 from mynode.base.process.open_files import allow_many_files
 from mynode.config import NodeConfig
 from mynode.node import run_node
@@ -19,6 +22,11 @@ from mynode.node.faults import Breaker, NodeFaults
 from mynode.observability.logging import configure_logging
 
 log = structlog.get_logger(__name__)
+
+_LOOK_S: Final = 1.0
+_BUSY_SHARE: Final = 0.05
+_BUSY_S: Final = (2.0, 60.0)
+"""A process moves to huge pages after this much processor time under load, then after twice as much, up to that."""
 
 
 def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
@@ -31,7 +39,19 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
     collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    trio.run(_run_until_stopped, config, follow_stdin)
+    trio.run(_run_until_stopped, config, follow_stdin, clock=_PlainClock())
+
+
+class _PlainClock(trio.abc.Clock):
+    """Trio's own clock adds an offset in Python code, and a node reads the time about 40 times for each write."""
+
+    current_time = staticmethod(time.perf_counter)
+
+    def start_clock(self) -> None:
+        pass
+
+    def deadline_to_sleep_time(self, deadline: float) -> float:
+        return deadline - time.perf_counter()
 
 
 def collect_garbage_rarely() -> None:
@@ -52,10 +72,24 @@ async def _run_until_stopped(config: NodeConfig, follow_stdin: bool) -> None:
     breaker = Breaker() if follow_stdin else None
     async with trio.open_nursery() as nursery:
         await nursery.start(_stop_on_signal, nursery.cancel_scope)
+        nursery.start_soon(_use_huge_pages_when_busy)
         if breaker is not None:
             nursery.start_soon(_follow_stdin, breaker, nursery.cancel_scope)
         await run_node(config, breaker)
         nursery.cancel_scope.cancel()
+
+
+async def _use_huge_pages_when_busy() -> None:
+    due_s, longest_s = _BUSY_S
+    while True:
+        busy_s = 0.0
+        while busy_s < due_s:
+            before_s = time.process_time()
+            await trio.sleep(_LOOK_S)
+            if (used_s := time.process_time() - before_s) > _BUSY_SHARE * _LOOK_S:
+                busy_s += used_s
+        await trio.to_thread.run_sync(move_to_huge_pages)
+        due_s = min(2 * due_s, longest_s)
 
 
 async def _stop_on_signal(
