@@ -23,7 +23,7 @@ from mynode.rpc.channel import GrpcTransport
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.http2 import WINDOW_BYTES
 from mynode.rpc.methods import SESSION
-from mynode.rpc.session_codec import encode_reply, pack_batches
+from mynode.rpc.session_codec import encode_replies, pack_batches
 from mynode.session.api import Completion, StatementReply, StatementRequest, Value
 from tests.support.grpc import serving
 from tests.support.ports import STATUS, ScriptedNode
@@ -186,7 +186,7 @@ async def test_a_waiting_connect_can_be_cancelled(side: Side) -> None:
 async def test_replies_that_come_with_the_goodbye_are_still_read(side: Side) -> None:
     """A stopping node sends its last reply, the call's status, a reset and GOAWAY at once; they may arrive as one."""
     reply = StatementReply(SESSION_ID, 1, 7, completion=Completion("LAST 1", 1))
-    [batch] = pack_batches([encode_reply(reply)])
+    [batch] = pack_batches(encode_replies([reply]))
     message = SessionFrame(batch=batch).SerializeToString()
 
     async def answer(stream: trio.SocketStream) -> None:

@@ -110,7 +110,7 @@ BUGS = {
             "outcomes of a batch are not kept",
             Machine,
             "_apply_batch",
-            "self._outcomes.store_all(editor, command.requests, version)",
+            "self._outcomes.store(editor, command.requests, version)",
             "pass",
         ),
         Bug(
@@ -165,7 +165,7 @@ BUGS = {
         Bug(
             "a short read takes the node's own state",
             ShortStatements,
-            "run",
+            "_read",
             "_FRESH",
             "_NEWEST",
             faulty("single registers", "set"),

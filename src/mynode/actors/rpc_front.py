@@ -167,8 +167,9 @@ class RpcFrontActor:
         self._startable: list[_Slot] = []
         """Slots that may have become able to begin a statement."""
         self._shared = shared
+        self._replies: defaultdict[Connection, list[StatementReply]] = defaultdict(list)
         self._diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
-        """Replies that leave together."""
+        """Replies that leave together, before this actor waits or refuses a statement."""
         self._now: Callable[[], float] = trio.current_time
         self._time = 0.0
         """When the last statement ended or the work began, which is when the next statement begins."""
@@ -262,7 +263,7 @@ class RpcFrontActor:
                     while waits.ready or self._startable:
                         await self._work()
                         waits.flush()
-                    self._send_diverted()
+                    self._send_replies()
                     self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
                     if not self._count and (self._draining or self._stopping):
@@ -343,11 +344,18 @@ class RpcFrontActor:
                     self._start_next(slot, slot.session, refusal)
 
     async def _pause(self) -> None:
-        self._send_diverted()
+        self._send_replies()
         await trio.lowlevel.checkpoint()
         self._time = self._now()
 
-    def _send_diverted(self) -> None:
+    def _refuse(self, connection: Connection, request: StatementRequest, error: MyNodeError) -> None:
+        self._send_replies()
+        connection.refuse(request, error)
+
+    def _send_replies(self) -> None:
+        while self._replies:
+            connection, own = self._replies.popitem()
+            connection.post(own)
         while self._diverted:
             inbox, replies = self._diverted.popitem()
             inbox.post(replies)
@@ -357,15 +365,17 @@ class RpcFrontActor:
     def _queue(self, connection: Connection, request: StatementRequest, nursery: trio.Nursery) -> None:
         slot = self._slots.get(connection, _NO_SLOTS).get(request.session_id)
         if self._stopping or (slot is None and self._draining):
-            connection.refuse(request, ShuttingDownError.of_node())
-        elif slot is None and self._count >= MAX_SESSIONS:
-            connection.refuse(request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
-        elif slot is not None and len(slot.waiting) >= SESSION_INBOX:
-            connection.refuse(request, _busy("the session has too many statements waiting"))
-        else:
-            slot = slot or self._open(nursery, connection, request.session_id)
+            self._refuse(connection, request, ShuttingDownError.of_node())
+        elif slot is not None and len(slot.waiting) < SESSION_INBOX:
             slot.waiting.append(request)
             self._startable.append(slot)
+        elif slot is not None:
+            self._refuse(connection, request, _busy("the session has too many statements waiting"))
+        elif self._count >= MAX_SESSIONS:
+            self._refuse(connection, request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
+        else:
+            self._open(nursery, connection, request.session_id)
+            self._queue(connection, request, nursery)
 
     def _control(self, connection: Connection, request: CancelRequest | CloseRequest) -> None:
         slot = self._slots.get(connection, _NO_SLOTS).get(request.session_id)
@@ -383,7 +393,7 @@ class RpcFrontActor:
             case _:
                 assert_never(request)
 
-    def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> _Slot:
+    def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> None:
         post = self._inbox.post
 
         def wake() -> None:
@@ -401,12 +411,11 @@ class RpcFrontActor:
         self._slots.setdefault(connection, {})[session_id] = slot
         self._count += 1
         nursery.start_soon(run_session, slot.task, self._services)
-        return slot
 
     def _close(self, slot: _Slot, why: MyNodeError) -> None:
         """Refuse the session's waiting statements, and end it once its running statement has its reply."""
         while slot.waiting:
-            slot.connection.refuse(slot.waiting.popleft(), why)
+            self._refuse(slot.connection, slot.waiting.popleft(), why)
         slot.is_closed = True
         self._interrupt(slot, Reason.STOP)
         self._startable.append(slot)
@@ -451,9 +460,9 @@ class RpcFrontActor:
         if slot.waiting:
             request = slot.waiting.popleft()
             if refusal is not None and not session.is_in_transaction:
-                slot.connection.refuse(request, refusal)
+                self._refuse(slot.connection, request, refusal)
             elif request.runs_ahead and session.succeeded != request.sequence - 1:
-                slot.connection.refuse(request, InFailedTransactionError("the statement before it failed"))
+                self._refuse(slot.connection, request, InFailedTransactionError("the statement before it failed"))
             else:
                 self._start(slot, session, request)
                 return
@@ -493,6 +502,8 @@ class RpcFrontActor:
                 effect = steps.send(view)
         except StopIteration as stop:
             reply = stop.value
+        except MyNodeError as error:
+            reply = session.session.short_failed(statement.request, error)
         except Exception as error:  # If it comes again when the statement runs alone, the client gets it.
             log.error("internal error", sql=statement.counts.text, exception=without_message(error))
         else:
@@ -510,7 +521,7 @@ class RpcFrontActor:
         session.end(self._time, statement.counts)
         connection = slot.connection
         if connection.diversion is None:
-            connection.post(reply)
+            self._replies[connection].append(reply)
         else:
             self._diverted[connection.diversion].append((connection, reply))
         if slot.waiting or slot.is_closed or self._draining:

@@ -22,8 +22,8 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
 _PART_ITEMS: Final = 256
-_SMALL_BYTES: Final = 200
-"""Most sets stay this small, and so need no look at the bounds."""
+_SMALL_BYTES: Final = MAX_READ_SET_ITEMS * _ITEM_OVERHEAD_BYTES
+"""A set of this size is within all bounds."""
 
 
 class ReadSet(Struct, eq=False):

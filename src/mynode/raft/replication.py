@@ -265,7 +265,8 @@ class Leadership:
         sent, last_index = state.effects.send, state.log.last_index
         quorum: list[Progress] | None = None
         for progress in self.progress.values():
-            if progress.commit_sent == last_index and progress.state is _REPLICATE and not progress.ask_again:
+            has_news = progress.next_index <= last_index or progress.commit_sent < state.commit
+            if not has_news and progress.state is _REPLICATE and not progress.ask_again:
                 continue
             before = len(sent)
             if self._is_in_a_hurry(progress):

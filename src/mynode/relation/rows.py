@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence, Set, Sized
 from copy import copy
 from functools import partial
 from itertools import compress
+from operator import itemgetter
 from struct import Struct
 from typing import Final
 
@@ -49,6 +50,7 @@ class TableRows:
     __slots__ = (
         "_indexed",
         "_key_columns",
+        "_key_values",
         "_table_key",
         "arrange",
         "catalog_record",
@@ -74,6 +76,7 @@ class TableRows:
         self.catalog_record = encode_table(table)
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
         self._key_columns = table.primary_key.columns if table.primary_key else ()
+        self._key_values = _values_at(self._key_columns)
         self.encode_key = primary_key_encoder(table)
         self._indexed: Callable[[Sequence[bytes]], list[Row]] | None = None
 
@@ -89,7 +92,7 @@ class TableRows:
 
     def key_of(self, row: Row) -> bytes:
         """The key of a row, for a table with a primary key. Raises `ProgramLimitExceededError`."""
-        key = self.encode_key([row[ordinal] for ordinal in self._key_columns])
+        key = self.encode_key(self._key_values(row))
         if len(key) > MAX_KEY_BYTES:
             raise ProgramLimitExceededError(f"a key of {len(key)} bytes is over the limit of {MAX_KEY_BYTES}")
         return key
@@ -100,7 +103,7 @@ class TableRows:
         if transaction.get(key) is not None:
             transaction.notes.need(key, FOR_KEY_SHARE)  # The row may be about to go.
             raise self._duplicate(row)
-        transaction.put(key, self.encode(row))
+        transaction.writes.put(key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)
         return key
@@ -245,3 +248,9 @@ class TableRows:
     def _duplicate(self, row: Row) -> UniqueViolationError:
         primary_key = self.table.primary_key
         return duplicate_key(self.table, primary_key.name if primary_key else "", self._key_columns, row)
+
+
+def _values_at(ordinals: Sequence[int]) -> Callable[[Row], Row]:
+    if len(ordinals) > 1:
+        return itemgetter(*ordinals)
+    return itemgetter(slice(ordinals[0], ordinals[0] + 1) if ordinals else slice(0))

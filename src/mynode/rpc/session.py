@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from operator import attrgetter
+from typing import Final
 
 from grpclib.server import Stream
 
@@ -14,8 +16,11 @@ from mynode.rpc.direct import buffer_of, send_long, send_nowait
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.internals import stream_of
 from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, delimited, only_value
-from mynode.rpc.session_codec import decode_requests, encode_reply, pack_batch, pack_batches
+from mynode.rpc.session_codec import decode_requests, encode_replies, pack_batch, pack_batches
 from mynode.session.api import StatementRequest
+
+_ending: Final = attrgetter("completion", "error")
+"""A final reply has one of these."""
 
 
 class SessionCall:
@@ -90,7 +95,7 @@ class SessionCall:
                 await in_asyncio(self._stream.send_message(frame))
             elif not replies:
                 return
-            items, finals = [encode_reply(reply) for reply in replies], sum(reply.is_final for reply in replies)
+            items, finals = encode_replies(replies), sum(map(any, map(_ending, replies)))
             del replies
             if items and max(map(len, items)) > LONG_BYTES:
                 await self._send_long(items)

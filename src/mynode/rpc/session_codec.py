@@ -32,8 +32,9 @@ The last reply to a statement has a completion or an error. Decoding checks all 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import astuple
+from operator import attrgetter
 from typing import Annotated, Any, Final, Literal, TypeAlias, TypeVar, assert_never
 
 import msgspec
@@ -64,7 +65,7 @@ from mynode.session.api import (
     TransactionStatus,
 )
 from mynode.values.arrays import MAX_DIMENSIONS
-from mynode.values.packing import EXTENSION_TYPES, pack, unpack_value
+from mynode.values.packing import EXTENSION_TYPES, pack, pack_each, unpack_value
 
 SESSION_ID_BYTES: Final = 16
 FRAME_OVERHEAD_BYTES: Final = 64
@@ -81,6 +82,7 @@ _INT64_MIN: Final = -(2**63)
 MAX_NUMBER: Final = 2**63 - 1
 """The largest integer in a request."""
 _VALUE_TYPES: Final = frozenset({type(None), bool, int, float, str, bytes, tuple}) | EXTENSION_TYPES
+_name_and_type: Final = attrgetter("name", "type_name")
 
 T = TypeVar("T")
 _SessionId: TypeAlias = Annotated[bytes, Meta(min_length=SESSION_ID_BYTES, max_length=SESSION_ID_BYTES)]
@@ -255,29 +257,31 @@ def _check_array(array: tuple[object, ...], depth: int) -> None:
 # --- replies ---------------------------------------------------------------------------------------------------------
 
 
-def encode_reply(reply: StatementReply) -> bytes:
-    """Encode a reply as an item of a batch."""
-    columns, completion, error = reply.columns, reply.completion, reply.error
+def encode_replies(replies: Iterable[StatementReply]) -> list[bytes]:
+    """Encode each reply as an item of a batch."""
+    return pack_each(map(_parts, replies))
+
+
+def _parts(reply: StatementReply) -> tuple[object, ...]:
+    columns, done, error = reply.columns, reply.completion, reply.error
     parts: tuple[object, ...] = (
         reply.session_id,
         reply.sequence,
-        None if columns is None else [(column.name, column.type_name) for column in columns],
+        None if columns is None else list(map(_name_and_type, columns)),
         reply.rows or None,
-        None if completion is None else _counts(completion),
+        done and (_counts(done) if done.notices or done.runs != 1 else (done.tag, done.rows_affected)),
         None if error is None else _error_parts(error),
         reply.version,
         reply.transaction,
     )
     if reply.state is not None or reply.timeout_ms is not None:
         parts += (reply.state, reply.timeout_ms)
-    return pack(parts)
+    return parts
 
 
 def _counts(completion: Completion) -> tuple[object, ...]:
-    counts = (completion.tag, completion.rows_affected)
-    if completion.notices:
-        return (*counts, completion.runs, [notice.packed() for notice in completion.notices])
-    return counts if completion.runs == 1 else (*counts, completion.runs)
+    counts = (completion.tag, completion.rows_affected, completion.runs)
+    return (*counts, [notice.packed() for notice in completion.notices]) if completion.notices else counts
 
 
 def _error_parts(error: ErrorInfo) -> tuple[object, ...]:
@@ -314,7 +318,7 @@ def _reply(item: object) -> StatementReply:
 def pack_batches(items: Sequence[bytes], most_bytes: int = MAX_REPLY_FRAME_BYTES) -> Iterator[bytes]:
     """Combine encoded items, in order, into batches of at most `most_bytes`. A larger item gets its own batch."""
     start, size = 0, 0
-    for end, item in enumerate(items):
+    for end, item in enumerate(items if sum(map(len, items)) > most_bytes else ()):
         if size + len(item) > most_bytes and end > start:
             yield pack_batch(items[start:end])
             start, size = end, 0

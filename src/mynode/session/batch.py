@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from datetime import datetime
 from itertools import islice
+from operator import attrgetter
 from random import Random
 from typing import Final
 
@@ -38,7 +39,7 @@ from mynode.base.limits import (
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.machine.commands import BatchCommand, Request, TransactionCommand, decode_command
-from mynode.machine.outcomes import Committed, stored_outcome
+from mynode.machine.outcomes import Committed, horizon, stored_outcome
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
@@ -60,6 +61,8 @@ log = structlog.get_logger(__name__)
 
 _MOST: Final = 2**63 - 1
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
+_request_of: Final = attrgetter("request")
+_session_of: Final = attrgetter("session")
 
 
 class Member(Frozen):
@@ -118,6 +121,7 @@ class Batch:
         self._now = now
         self._members: dict[SessionId, Member] = {}
         self._result_bytes = 0
+        self._horizon = horizon(transaction.view.tree)
         self._context = b""
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
@@ -136,10 +140,13 @@ class Batch:
         """Whether the batch changes anything."""
         return bool(self._transaction.writes)
 
-    def add(self, job: Job) -> Member | BatchAnswer | None:
-        """Run a job. Returns it as a member, or its answer, or None if it must wait for the next batch."""
+    def add(self, job: Job, *, is_again: bool) -> Member | BatchAnswer | None:
+        """Run a job. Returns it as a member, or its answer, or None if it must wait for the next batch.
+
+        Retries run alone, so a statement hardly ever has an outcome. If so, its batch fails, and it comes again.
+        """
         try:
-            return self._commit(job) if isinstance(job, BatchedCommit) else self._statement(job)
+            return self._commit(job) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
             return _UNFIT
         except Exception as error:
@@ -150,7 +157,7 @@ class Batch:
     def command(self) -> BatchCommand:
         """The entry to propose."""
         transaction = self._transaction
-        requests = tuple(self._members[session].request for session in sorted(self._members))
+        requests = tuple(sorted(map(_request_of, self._members.values()), key=_session_of))
         return BatchCommand(transaction.version, transaction.reads, transaction.writes.in_order(), requests)
 
     def depends_on(self, earlier: Batch) -> bool:
@@ -169,10 +176,12 @@ class Batch:
         request = member.request
         return stored_outcome(view, request.session, request.sequence, floor=request.floor) is not None
 
-    def _earlier(self, session: SessionId, sequence: int, floor: int) -> BatchAnswer | None:
+    def _earlier(self, session: SessionId, sequence: int, floor: int, is_again: bool) -> BatchAnswer | None:
         """The answer to a job that cannot run, because it has an outcome already or would make the entry invalid."""
         if not (0 < sequence <= _MOST and 0 <= floor <= _MOST and len(session) == 16):
             return Returned(is_unsure=False)
+        if not is_again and floor >= self._horizon:
+            return None
         stored = stored_outcome(self._transaction.view, session, sequence, floor=floor)
         if isinstance(stored, Committed):
             return Settled(stored.version, stored.result, None)
@@ -183,7 +192,7 @@ class Batch:
         own, shared = decode_command(job.command), self._transaction
         if not isinstance(own, TransactionCommand) or own.view > shared.version:
             return Returned(is_unsure=False)
-        if (earlier := self._earlier(own.session, own.sequence, own.floor)) is not None:
+        if (earlier := self._earlier(own.session, own.sequence, own.floor, is_again=True)) is not None:
             return earlier
         if own.view < watermark(shared.view) or conflict(shared.view.tree, own.view, own.reads) is not None:
             return Lost()
@@ -195,10 +204,10 @@ class Batch:
         request = Request(own.session, own.sequence, own.floor, own.result)
         return self._join(Member(request, [key for key, _ in own.writes], own.reads.present, {}))
 
-    def _statement(self, job: BatchedStatement) -> Member | BatchAnswer | None:
+    def _statement(self, job: BatchedStatement, is_again: bool) -> Member | BatchAnswer | None:
         if job.session in self._members:
             return None
-        if (earlier := self._earlier(job.session, job.sequence, job.floor)) is not None:
+        if (earlier := self._earlier(job.session, job.sequence, job.floor, is_again)) is not None:
             return earlier
         transaction = self._transaction
         writes, present = transaction.writes, self._reads.present

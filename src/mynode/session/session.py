@@ -22,7 +22,7 @@ from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTime
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
-from mynode.session.api import Completion, StatementRequest, TransactionStatus
+from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
 from mynode.session.data import SessionRegistry
@@ -322,6 +322,10 @@ class Session:
         """The steps of a statement that has passed `if_short`. If they return None, `execute` must run it."""
         self.began(request)
         return self._short.run(request, counts)
+
+    def short_failed(self, request: StatementRequest, error: MyNodeError) -> StatementReply | None:
+        """What the steps of `run_short` would have returned, if they raise this error."""
+        return self._short.failed(request, error)
 
     def is_unsure(self, request: StatementRequest) -> bool:
         """Whether the statement has come back from a batch that may still commit it."""

@@ -89,40 +89,42 @@ class ShortStatements:
         self._no_numbers = Numbers(engine.numbers)
 
     def run(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        """The steps of a statement. They return its only reply, or None if it must run alone."""
+        """The steps of a statement. They return its only reply, or None if it must run alone; see also `failed`."""
+        block, kind = self._data.block, counts.kind
+        if block is not None:
+            return self._end(request, block) if kind == "other" else self._in_block(request, counts, block)
+        if self._data.needs_defaults:
+            return self._with_defaults(request, counts)
+        if kind == "select":
+            return self._read(request, counts)
+        return self._begin(request) if kind == "other" else self._write(request, counts)
+
+    def failed(self, request: StatementRequest, error: MyNodeError) -> StatementReply | None:
+        """The reply to a statement whose steps have raised this error; None if it must run alone."""
         block = self._data.block
-        try:
-            if self._data.needs_defaults and block is None:
-                view = yield from open_view(OpenView(request.floor))
-                self._data.take_defaults(view, self._engine.catalog(view))
-                self._data.locks.timeout_ms = self._data.state.settings.lock_timeout_ms
-                if self._data.is_tracing:
-                    return None
-            if block is None and counts.kind == "select":
-                return self._read(request, counts, (yield _FRESH))
-            if block is None and counts.kind == "other":
-                self._explicit.begin(request.sequence, BEGINS[request.sql])
-                return self._runner.reply(request, BEGUN, request.floor)
-            if block is None:
-                return (yield from self._write(request, counts))
-            if counts.kind == "other":
-                return (yield from self._end(request, block))
-            return (yield from self._in_block(request, counts, block))
-        except NeedsSessionError:
+        if isinstance(error, NeedsSessionError) or self._runner.is_unsure(request):
             return None
-        except MyNodeError as error:
-            if self._runner.is_unsure(request):
-                return None
-            if request.sql in ENDS:
-                self._data.end_block()
-            elif block is not None:
-                block.fail()
-            return self._runner.error(request, error, retryable=error.retryable and block is None).reply
+        if request.sql in ENDS:
+            self._data.end_block()
+        elif block is not None:
+            block.fail()
+        return self._runner.error(request, error, retryable=error.retryable and block is None).reply
 
     # --- outside a transaction ----------------------------------------------------------------------------------------
 
-    def _read(self, request: StatementRequest, counts: StatementCounts, view: object) -> StatementReply | None:
-        if not isinstance(view, ReadView):
+    def _with_defaults(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
+        data, view = self._data, (yield from open_view(OpenView(request.floor)))
+        data.take_defaults(view, self._engine.catalog(view))
+        data.locks.timeout_ms = data.state.settings.lock_timeout_ms
+        return None if data.is_tracing else (yield from self.run(request, counts))
+
+    def _begin(self, request: StatementRequest) -> ShortSteps:
+        yield from ()
+        self._explicit.begin(request.sequence, BEGINS[request.sql])
+        return self._runner.reply(request, BEGUN, request.floor)
+
+    def _read(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
+        if not isinstance(view := (yield _FRESH), ReadView):
             unreachable(f"a view was answered with {view}")
         data, reads, shortcut = self._data, self._shared.reads, self._shortcut
         shared = reads.get(database := data.state.settings.database)
@@ -162,14 +164,9 @@ class ShortStatements:
             request.session_id, request.sequence, floor, request.sql, parameters, types, columns, context
         )
         submission = self._runner.submission_of(request, floor)
-        answer = None
-        try:
-            while isinstance(answer := (yield from _in_batch(job, submission)), Blocked):
-                yield from data.locks.acquire(answer.locks, again=True, is_batched=True)
-        except DeadlockError:
-            return None
-        finally:
-            data.locks.release_all(is_committed=isinstance(answer, Settled) and answer.numbers is not None)
+        answer: BatchAnswer | None = yield from _in_batch(job, submission)
+        if isinstance(answer, Blocked):
+            answer = yield from self._with_locks(job, submission, answer)
         if not isinstance(answer, Settled):
             if isinstance(answer, Returned) and answer.is_unfit:
                 counts.has_failed()
@@ -184,6 +181,19 @@ class ShortStatements:
         if isinstance(result, MyNodeError):
             raise result
         return self._runner.reply(request, result, answer.version)
+
+    def _with_locks(self, job: Job, submission: Submission, answer: BatchAnswer) -> Steps[BatchAnswer | None]:
+        """Wait for the locks that block a job, and let it join later batches. Returns None after a deadlock."""
+        locks = self._data.locks
+        try:
+            while isinstance(answer, Blocked):
+                yield from locks.acquire(answer.locks, again=True, is_batched=True)
+                answer = yield from _in_batch(job, submission)
+        except DeadlockError:
+            return None
+        finally:
+            locks.release_all(is_committed=isinstance(answer, Settled) and answer.numbers is not None)
+        return answer
 
     # --- in a transaction ---------------------------------------------------------------------------------------------
 

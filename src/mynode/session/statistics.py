@@ -10,6 +10,7 @@ are ever shown:
 from __future__ import annotations
 
 from dataclasses import dataclass
+from math import inf
 from typing import Final
 
 from mynode.base.measures import KINDS, Measures
@@ -31,7 +32,7 @@ class StatementCounts:
     errors: int = 0
     rows: int = 0
     total_s: float = 0.0
-    least_s: float = 0.0
+    least_s: float = inf
     most_s: float = 0.0
     detours: int = 1
     """How many more runs are alone, before a batch (`session.short`) is tried again."""
@@ -87,9 +88,8 @@ class Statistics:
         if rows > 0:
             counts.rows += rows
         counts.total_s += seconds
-        if seconds < counts.least_s or counts.calls == 1:
-            counts.least_s = seconds
-        counts.most_s = max(counts.most_s, seconds)
+        if not counts.least_s <= seconds <= counts.most_s:
+            counts.least_s, counts.most_s = min(counts.least_s, seconds), max(counts.most_s, seconds)
         self._measures.statements[counts.kind].add(seconds)
         if sqlstate is not None:
             counts.errors += 1

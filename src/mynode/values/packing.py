@@ -215,6 +215,15 @@ def pack(item: object) -> bytes:
     return packed
 
 
+def pack_each(items: Iterable[object]) -> list[bytes]:
+    """`pack` for each item."""
+    packer, _packers.idle = _packers.idle or msgpack.Packer(default=pack_value), None
+    packed = list(map(packer.pack, items))
+    if sum(map(len, packed)) < MIB:
+        _packers.idle = packer
+    return packed
+
+
 def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
     """`pack` for each row of these columns, in a third of the time. None if there are arrays or row values."""
     plain: list[Iterable[object]] = []

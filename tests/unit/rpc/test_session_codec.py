@@ -17,7 +17,7 @@ from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRange
 from mynode.rpc.session_codec import (
     decode_replies,
     decode_requests,
-    encode_reply,
+    encode_replies,
     encode_request,
     pack_batches,
 )
@@ -102,7 +102,7 @@ def test_requests_arrive_as_sent(sent: list[SessionRequest]) -> None:
 
 @given(st.lists(replies, max_size=5))
 def test_replies_arrive_as_sent(sent: list[StatementReply]) -> None:
-    batches = pack_batches([encode_reply(reply) for reply in sent])
+    batches = pack_batches(encode_replies(sent))
     assert [reply for batch in batches for reply in decode_replies(batch)] == sent
 
 

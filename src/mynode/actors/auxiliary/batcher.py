@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from math import inf
@@ -110,7 +110,7 @@ class BatcherActor:
         """How many more batches wait for the one before, and how many will after the next dropped one."""
         self._last_jobs: dict[NodeId, tuple[int, int]] = {}
         """The epoch and the number of the last job from each node."""
-        self._answers: dict[tuple[NodeId, int], list[tuple[int, BatchAnswer]]] = {}
+        self._answers: defaultdict[tuple[NodeId, int], list[tuple[int, BatchAnswer]]] = defaultdict(list)
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
@@ -241,7 +241,8 @@ class BatcherActor:
                 await trio.lowlevel.checkpoint()
                 term = self._led_term()
             task = waiting.popleft()
-            added = batch.add(task.job) if task.term == term else Returned(is_unsure=False)
+            is_again = task.is_unsure or task.tries > 0
+            added = batch.add(task.job, is_again=is_again) if task.term == term else Returned(is_unsure=False)
             if isinstance(added, Member):
                 members.append((task, added))
             elif added is None:
@@ -272,7 +273,7 @@ class BatcherActor:
         (self._commits if isinstance(task.job, BatchedCommit) else self._statements).appendleft(task)
 
     def _answer(self, task: _Task, answer: BatchAnswer) -> None:
-        self._answers.setdefault(task.sender, []).append((task.number, answer))
+        self._answers[task.sender].append((task.number, answer))
 
     def _send_answers(self) -> None:
         for (node, epoch), answers in self._answers.items():
@@ -280,4 +281,4 @@ class BatcherActor:
                 self._front.post(BatchAnswers(epoch, answers))
             else:
                 self._links.post(node, (BatchAnswers(epoch, answers),))
-        self._answers = {}
+        self._answers.clear()

@@ -55,10 +55,11 @@ class FormatsActor:
 
     def all_upgraded(self) -> bool:
         """Whether this node may use the newest format."""
-        peers = self._peers()
-        if self._has_mark():
-            return all(self._heard.get(peer, FORMAT) >= FORMAT for peer in peers)
-        return not peers or (self._is_blank() and self._all_heard())
+        if not self._has_mark():
+            return not self._peers() or (self._is_blank() and self._all_heard())
+        if min(self._heard.values(), default=FORMAT) >= FORMAT:
+            return True
+        return all(self._heard.get(peer, FORMAT) >= FORMAT for peer in self._peers())
 
     def _has_mark(self) -> bool:
         if not self._is_marked:

@@ -65,8 +65,8 @@ class Connection(Protocol):
     async def put(self, reply: StatementReply) -> None:
         """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
 
-    def post(self, reply: StatementReply) -> None:
-        """Queue a final reply without waiting. Its statement must have begun while `overflow` was empty."""
+    def post(self, replies: Sequence[StatementReply]) -> None:
+        """Queue final replies without waiting. Their statements must have begun while `overflow` was empty."""
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
@@ -101,7 +101,9 @@ class FrontConnection:
         self.user_id: int | None = None
         self._route = route
         self._on_close = on_close
-        self._replies, self._outbox = trio.open_memory_channel[StatementReply | None](CONNECTION_OUTBOX_REPLIES)
+        self._replies, self._outbox = trio.open_memory_channel[Sequence[StatementReply]](CONNECTION_OUTBOX_REPLIES)
+        self._posted = 0
+        """How many replies from `post` are in the queue."""
         self._parts = trio.Semaphore(CONNECTION_OUTBOX_PARTS)
         """The remaining room in the queue for partial replies."""
         self._until_taken = trio.lowlevel.ParkingLot()
@@ -140,15 +142,14 @@ class FrontConnection:
 
         The result is empty if the connection is closed, or if `take_members` has news.
         """
-        batch: list[StatementReply | None] = []
+        replies: list[StatementReply] = []
         try:
             if not self._refused:
-                batch.append(await self._outbox.receive())
+                replies += await self._outbox.receive()
             while True:
-                batch.append(self._outbox.receive_nowait())
+                replies += self._outbox.receive_nowait()
         except (trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError):
-            refused, self._refused, self.overflow = self.overflow + self._refused, [], []
-            replies = [reply for reply in batch if reply is not None]
+            refused, self._refused, self.overflow, self._posted = self.overflow + self._refused, [], [], 0
             if self._parts.value < CONNECTION_OUTBOX_PARTS:
                 self._until_taken.unpark_all()
                 for reply in replies:
@@ -200,26 +201,30 @@ class FrontConnection:
             self.diversion.post([(self, None)])
             self.diversion = None
 
-    def post(self, reply: StatementReply) -> None:
+    def post(self, replies: Sequence[StatementReply]) -> None:
         """See `Connection.post`."""
+        if self._posted >= CONNECTION_OUTBOX_REPLIES:
+            self.overflow += replies
+            return
         try:
-            self._replies.send_nowait(reply)
+            self._replies.send_nowait(replies)
         except trio.WouldBlock:
-            self.overflow.append(reply)
+            self.overflow += replies
         except trio.ClosedResourceError:
             return
+        self._posted += len(replies)
 
     async def _put_final(self, reply: StatementReply) -> None:
         try:
-            self._replies.send_nowait(reply)
+            self._replies.send_nowait((reply,))
         except trio.WouldBlock:
             with trio.CancelScope(shield=True):
-                await self._replies.send(reply)
+                await self._replies.send((reply,))
 
     async def _put_part(self, reply: StatementReply) -> None:
         await self._parts.acquire()
         try:
-            await self._replies.send(reply)
+            await self._replies.send((reply,))
         except BaseException:
             self._parts.release()
             raise
@@ -245,7 +250,7 @@ class FrontConnection:
 
     def _wake_reader(self) -> None:
         with suppress(trio.WouldBlock, trio.ClosedResourceError):  # if replies are waiting, the reader wakes anyway
-            self._replies.send_nowait(None)
+            self._replies.send_nowait(())
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
@@ -254,7 +259,7 @@ class FrontConnection:
         self._end_diversion()
         reply = StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error))
         try:
-            self._replies.send_nowait(reply)
+            self._replies.send_nowait((reply,))
         except trio.WouldBlock:
             self._refused.append(reply)
             if len(self._refused) > REFUSALS:

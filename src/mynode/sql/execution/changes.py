@@ -5,7 +5,7 @@ The builder ensures that the source does not read rows that the statement has wr
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Final
@@ -45,11 +45,11 @@ class Target(Frozen):
     check_upsert: RowCheck | None = None
 
 
-def finish(consequences: Consequences | None, returned: KeptBatches) -> Iterator[list[Row]]:
+def finish(consequences: Consequences | None, returned: KeptBatches) -> Iterable[list[Row]]:
     """Finish a statement that changed rows: check foreign keys, then return the rows of RETURNING."""
     if consequences is not None:
         consequences.settle()
-    yield from returned
+    return returned if returned.size_bytes else ()
 
 
 def insert(target: Target, source: Batches, returning: Returning | None) -> Execute:

@@ -35,7 +35,12 @@ from mynode.values.types import Row, Value
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
     """Rows that are computed without an input."""
-    return lambda context: in_batches(rows(context))
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        found = rows(context)
+        return iter(([*found],)) if len(found) == 1 else in_batches(found)
+
+    return run
 
 
 def notifying(channel: str, payload: str) -> Execute:

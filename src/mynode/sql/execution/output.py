@@ -7,6 +7,8 @@ from itertools import chain
 from operator import itemgetter, methodcaller
 from typing import Final
 
+from msgspec import Struct
+
 from mynode.base.limits import BYTES_PER_BATCH, MAX_RESULT_ROW_BYTES, MAX_ROW_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
@@ -79,18 +81,16 @@ def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
     return run
 
 
-class KeptBatches:
+class KeptBatches(Struct, eq=False):
     """Batches of a result that cannot be sent yet. Beyond `work_mem`, they wait in a temporary file.
 
     Small batches are joined, so that a statement which changes its rows one by one does not send them so.
     """
 
-    __slots__ = ("_last", "_last_bytes", "_spool", "size_bytes")
-
-    def __init__(self) -> None:
-        self._spool: Spool[list[Row]] | None = None
-        self._last: list[Row] = []
-        self._last_bytes = self.size_bytes = 0
+    size_bytes: int = 0
+    _spool: Spool[list[Row]] | None = None
+    _last: list[Row] = []
+    _last_bytes: int = 0
 
     def __bool__(self) -> bool:
         return bool(self._last)
