@@ -36,7 +36,7 @@ A command is a msgpack array that begins with a tag:
 
 from __future__ import annotations
 
-from itertools import chain
+from itertools import chain, pairwise
 from operator import attrgetter, lt
 from typing import Annotated, Final, TypeAlias, assert_never
 
