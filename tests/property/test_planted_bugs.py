@@ -174,7 +174,7 @@ BUGS = {
             "commits in one batch are not checked against each other",
             Batch,
             "_commit",
-            " or overwrites(shared.writes, own.reads)",
+            " or overwrites(shared.writes, reads)",
             "",
             calm("write skew"),
         ),

@@ -14,7 +14,8 @@ from trio.testing import wait_all_tasks_blocked
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.base.pausing import counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
-from mynode.session.short_statements import ShortStatements, ShortSteps
+from mynode.session.session import Session
+from mynode.session.short_statements import ShortSteps
 from mynode.session.statistics import Statistics
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
@@ -25,9 +26,9 @@ COUNT = "SELECT count(*) FROM t"
 def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The statements that the shortcut has answered. Every statement tries it, however the last attempt went."""
     answered: list[str] = []
-    run = ShortStatements.run
+    run = Session.run_short
 
-    def noted(self: ShortStatements, request: StatementRequest, *others: Any) -> ShortSteps:
+    def noted(self: Session, request: StatementRequest, *others: Any) -> ShortSteps:
         reply = yield from run(self, request, *others)
         if reply is not None and reply.error is None:
             answered.append(request.sql)
@@ -38,7 +39,7 @@ def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         counts.detours = 0
         return counts
 
-    monkeypatch.setattr(ShortStatements, "run", noted)
+    monkeypatch.setattr(Session, "run_short", noted)
     monkeypatch.setattr(Statistics, "known", known)
     return answered
 

@@ -516,9 +516,8 @@ class RpcFrontActor:
         if reply is None:
             self._hand_over(slot, session, statement.request)
             return
-        session.note_end(reply)
         self._time = self._now()
-        session.end(self._time, statement.counts)
+        session.end(self._time, reply, statement.counts)
         connection = slot.connection
         if connection.diversion is None:
             self._replies[connection].append(reply)
@@ -526,8 +525,8 @@ class RpcFrontActor:
             self._diverted[connection.diversion].append((connection, reply))
         if slot.waiting or slot.is_closed or self._draining:
             self._startable.append(slot)
-        elif session.is_holding:
-            self._wake_by(slot, session.idle_until())
+        elif session.is_holding and (until := session.idle_until()) < slot.alarm:
+            self._wake_by(slot, until)
 
 
 def _busy(why: str) -> NodeBusyError:

@@ -90,13 +90,14 @@ class _Statement:
     a proposal then, raft is told to abandon the proposal, and its answer says what is known.
     """
 
-    __slots__ = ("_interruption", "_limit_ms", "_open", "_request", "_services")
+    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services")
 
     def __init__(self, job: RunAlone, services: Services) -> None:
         self._open = job.session
         self._request = job.request
         self._interruption = job.interruption
         self._services = services
+        self._final: StatementReply | None = None
         self._limit_ms = 1000 * job.session.timeouts.statement_s or inf
 
     async def run(self) -> None:
@@ -123,7 +124,7 @@ class _Statement:
             services.alarms.clear(self._interruption.request)
             self._interruption.stop_waiting = None
             steps.close()
-            opened.end(trio.current_time())
+            opened.end(trio.current_time(), self._final)
 
     async def _gets_first_turn(self) -> bool:
         with self._until_interrupted() as scope:
@@ -195,7 +196,7 @@ class _Statement:
             self._services.turns.leave(opened.seat)
         match effect:
             case Emit(reply) if reply.is_final:
-                opened.note_end(reply)
+                self._final = reply
                 await opened.connection.put(reply)
                 return None
             case OpenView(at_least) if (view := access.newest_view).version >= at_least:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence, Set
-from itertools import chain, groupby, islice, pairwise
+from itertools import chain, filterfalse, groupby, islice, pairwise
 from operator import itemgetter
 from typing import Final, TypeAlias
 
@@ -99,7 +99,7 @@ class ReadSet(Struct, eq=False):
         """Add everything that another transaction has read."""
         keys = self.keys
         if len(keys) + len(other.keys) <= MAX_READ_SET_ITEMS:
-            if new := [key for key in other.keys if key not in keys]:
+            if new := list(filterfalse(keys.__contains__, other.keys)):
                 keys.update(other.keys)
                 self._grow(sum(map(len, new)) + (len(new) - 1) * _ITEM_OVERHEAD_BYTES)
         else:

@@ -136,13 +136,14 @@ class Backend:
         session: the id by which its client knows it.
         progress: what the running statement has last reported.
         copying: returns the COPY that its connection carries out, if any.
+        listener: collects its notifications, once it has run LISTEN.
         secret: that of its connection, for cancel requests.
     """
 
     def __init__(self, backends: Backends, data: SessionData, pid: int) -> None:
         self._backends = backends
         self._data = data
-        self._listener: Listener | None = None
+        self.listener: Listener | None = None
         self.pid = pid
         self.sql = ""
         self.is_running = False
@@ -172,8 +173,8 @@ class Backend:
     def end(self) -> None:
         """Call this at the end of the session."""
         self._backends.by_pid.pop(self.pid, None)
-        if self._listener is not None:
-            self._listener.end(ShuttingDownError.of_node())
+        if self.listener is not None:
+            self.listener.end(ShuttingDownError.of_node())
 
     def terminate(self, message: str = "terminating connection due to administrator command") -> None:
         """A PostgreSQL connection closes when it gets the signal. A session of MyNode's own client goes on, as it does
@@ -182,8 +183,8 @@ class Backend:
         why, advisory = ShuttingDownError(message), self._data.advisory
         advisory.is_lost = advisory.since is not None
         self.roll_back()
-        if self._listener is not None:
-            self._listener.end(why)
+        if self.listener is not None:
+            self.listener.end(why)
         self.send(Signal.ending(why))
 
     # --- advisory locks -----------------------------------------------------------------------------------------------
@@ -244,7 +245,7 @@ class Backend:
             wait_event=wait[1],
             state=state if copy is None else "active",
             query=self._backends.statistics.counts_of(sql).text[:query_chars],
-            held_bytes=0 if self._listener is None else self._listener.held_bytes,
+            held_bytes=0 if self.listener is None else self.listener.held_bytes,
             session="" if progress is None else short_id(self.session),
             progress=progress,
             copy=copy and replace(copy, sql="", schemas=copy.schemas or tuple(data.search_path)),
@@ -294,8 +295,8 @@ class Backend:
         self._forget_ended()
         data = self._data
         data.use(data.state.settings.listening(channel))
-        self._listener = self._listener or Listener(self._backends.listeners, self.send)
-        self._listener.collect(channel)
+        self.listener = self.listener or Listener(self._backends.listeners, self.send)
+        self.listener.collect(channel)
 
     def unlisten(self, name: str | None) -> None:
         """Run UNLISTEN, for all channels if `name` is None."""
@@ -312,18 +313,17 @@ class Backend:
 
     def settle(self) -> None:
         """Call this before each final reply. It passes on the notifications that have waited for a transaction."""
-        if self._listener is not None:
-            self._forget_ended()
-        if self._listener is not None:
+        self._forget_ended()
+        if self.listener is not None:
             data = self._data
-            self._listener.settle(data.state.settings.channels if data.block is None else None)
+            self.listener.settle(data.state.settings.channels if data.block is None else None)
 
     def _forget_ended(self) -> None:
         """A listener that has ended takes the session's channels with it, also those that a rollback restores."""
-        if self._listener is not None and self._listener.has_ended:
+        if self.listener is not None and self.listener.has_ended:
             if self._data.block is not None:
                 self._data.block.settings = replace(self._data.block.settings, channels=frozenset())
-            self._listener = None
+            self.listener = None
             self.unlisten(None)
 
 

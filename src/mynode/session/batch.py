@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from datetime import datetime
+from functools import cached_property
 from itertools import islice
 from operator import attrgetter
 from random import Random
@@ -27,7 +28,7 @@ import structlog
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import SessionId
+from mynode.base.ids import SessionId, Version
 from mynode.base.invariant import without_message
 from mynode.base.limits import (
     BATCH_BYTES,
@@ -38,9 +39,10 @@ from mynode.base.limits import (
 )
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
-from mynode.machine.commands import BatchCommand, Request, TransactionCommand, decode_command
+from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
 from mynode.mvcc.locks import Locks
+from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict, overwrites
@@ -50,6 +52,7 @@ from mynode.relation.databases import find_database
 from mynode.session.api import StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
+from mynode.session.explicit import ENCODED_COMMIT
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import encode_result
 from mynode.sql.engine import SqlEngine
@@ -126,6 +129,10 @@ class Batch:
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
 
+    @cached_property
+    def _watermark(self) -> Version:
+        return watermark(self._transaction.view)
+
     @property
     def is_full(self) -> bool:
         """Whether no other job should join."""
@@ -143,10 +150,10 @@ class Batch:
     def add(self, job: Job, *, is_again: bool) -> Member | BatchAnswer | None:
         """Run a job. Returns it as a member, or its answer, or None if it must wait for the next batch.
 
-        Retries run alone, so a statement hardly ever has an outcome. If so, its batch fails, and it comes again.
+        Retries run alone, so a job hardly ever has an outcome. If so, its batch fails, and it comes again.
         """
         try:
-            return self._commit(job) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
+            return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
             return _UNFIT
         except Exception as error:
@@ -187,22 +194,25 @@ class Batch:
             return Settled(stored.version, stored.result, None)
         return None if stored is None else Returned(is_unsure=False)
 
-    def _commit(self, job: BatchedCommit) -> Member | BatchAnswer | None:
+    def _commit(self, job: BatchedCommit, is_again: bool) -> Member | BatchAnswer | None:
         """A transaction whose reads are unchanged in the batch's view could just as well have run on it."""
-        own, shared = decode_command(job.command), self._transaction
-        if not isinstance(own, TransactionCommand) or own.view > shared.version:
+        shared = self._transaction
+        if job.view > shared.version:
             return Returned(is_unsure=False)
-        if (earlier := self._earlier(own.session, own.sequence, own.floor, is_again=True)) is not None:
+        reads = ReadSet(dict.fromkeys(job.keys), list(job.ranges), dict.fromkeys(job.present))
+        is_lost = job.view < self._watermark or conflict(shared.view.tree, job.view, reads) is not None
+        # An earlier attempt at the same commit would explain the conflict.
+        if (earlier := self._earlier(job.session, job.sequence, job.floor, is_again or is_lost)) is not None:
             return earlier
-        if own.view < watermark(shared.view) or conflict(shared.view.tree, own.view, own.reads) is not None:
+        if is_lost:
             return Lost()
-        if own.session in self._members or overwrites(shared.writes, own.reads):
+        if job.session in self._members or overwrites(shared.writes, reads):
             return None
-        shared.reads.add_all(own.reads)
-        for key, value in own.writes:
+        self._reads.add_all(reads)
+        for key, value in job.writes.items():
             shared.writes.put(key, value)
-        request = Request(own.session, own.sequence, own.floor, own.result)
-        return self._join(Member(request, [key for key, _ in own.writes], own.reads.present, {}))
+        request = Request(job.session, job.sequence, job.floor, ENCODED_COMMIT)
+        return self._join(Member(request, job.writes, job.present, {}))
 
     def _statement(self, job: BatchedStatement, is_again: bool) -> Member | BatchAnswer | None:
         if job.session in self._members:

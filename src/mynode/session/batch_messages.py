@@ -7,6 +7,7 @@ from typing import TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Term, Version
 from mynode.mvcc.locks import Locks
+from mynode.mvcc.readset import KeyRange
 from mynode.session.api import ColumnInfo, TypeNames
 
 
@@ -30,10 +31,20 @@ class BatchedStatement(Frozen, tag=1):
 
 
 class BatchedCommit(Frozen, tag=2):
-    """A small transaction, as the encoded `TransactionCommand` that would commit it alone."""
+    """A small transaction. The attributes are those of the `TransactionCommand` that would commit it alone.
+
+    Attributes:
+        keys, ranges, present: its `ReadSet`.
+    """
 
     session: SessionId
-    command: bytes
+    sequence: int
+    floor: Version
+    view: Version
+    keys: tuple[bytes, ...]
+    ranges: tuple[KeyRange, ...]
+    present: tuple[bytes, ...]
+    writes: dict[bytes, bytes | None]
 
 
 Job: TypeAlias = BatchedStatement | BatchedCommit

@@ -150,6 +150,7 @@ class SessionData:
     Attributes:
         block: the open transaction.
         state: the settings and the prepared statements.
+        told_state: the state as the client knows it.
         cursors: the open cursors.
         locks: the locks that it holds.
         last_numbers: what `currval` and `lastval` return, see `relation.counters.Numbers`. Another node does not know
@@ -168,7 +169,6 @@ class SessionData:
         "_login_path",
         "_others",
         "_own_names",
-        "_told_state",
         "_variables",
         "_variables_of",
         "advisory",
@@ -183,6 +183,7 @@ class SessionData:
         "segment",
         "state",
         "temporary",
+        "told_state",
         "trace",
         "tracing",
     )
@@ -198,7 +199,7 @@ class SessionData:
         self._context: tuple[Settings | None, bytes] = None, b""
         self.block: TransactionBlock | None = None
         self.state: SessionState = EMPTY_STATE
-        self._told_state: SessionState = EMPTY_STATE
+        self.told_state: SessionState = EMPTY_STATE
         self.needs_defaults = True
         self._own_names = _NO_NAMES
         """The application's settings that were ever set. After RESET they are empty, but they still exist."""
@@ -526,7 +527,7 @@ class SessionData:
             self.advisory.unlock_all()
         elif not self.advisory.outlast_transactions:
             self.advisory.must_tell = self.advisory.is_used = True
-        self.state = self._told_state = state
+        self.state = self.told_state = state
         self.needs_defaults = True
 
     def prepare(self, state: SessionState) -> None:
@@ -538,14 +539,12 @@ class SessionData:
         self.state = state
 
     def news(self) -> bytes | None:
-        """The state for the client, if it does not know it yet.
+        """The state for the client, unless it equals `told_state`.
 
         What SET changes in a transaction is reported after COMMIT.
         """
-        if self.state is self._told_state:
-            return None
         state = self.state if self.block is None else replace(self.state, settings=self.block.settings)
         encoded = state.encoded()
-        is_news = encoded != self._told_state.encoded()
-        self._told_state = state
+        is_news = encoded != self.told_state.encoded()
+        self.told_state = state
         return encoded if is_news else None

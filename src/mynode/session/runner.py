@@ -528,7 +528,8 @@ class Runner:
             data.settle_advisory_locks()
         if completion is not None and completion.notices:
             completion = replace(completion, notices=data.state.settings.wanted(completion.notices))
-        data.backend.settle()
+        if data.backend.listener is not None:
+            data.backend.settle()
         settings = data.state.settings
         return StatementReply(
             self.session_id,
@@ -539,9 +540,10 @@ class Runner:
             completion,
             error,
             _IDLE if data.block is None else data.block.status,
-            data.news(),
+            None if data.state is data.told_state else data.news(),
             settings.statement_timeout_ms,
-            reported=settings.reported if settings.changed else None,
+            None,
+            settings.reported if settings.changed else None,
         )
 
 

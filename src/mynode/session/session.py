@@ -122,7 +122,7 @@ class Session:
         own_ms = self.data.state.settings.idle_timeout_ms
         if own_ms:
             return own_ms / 1000
-        return default_s if block.transaction is not None and block.transaction.writes else inf
+        return default_s if default_s < inf and block.transaction is not None and block.transaction.writes else inf
 
     def time_out_transaction(self) -> None:
         """End a transaction that was idle for too long. Call this between two statements."""

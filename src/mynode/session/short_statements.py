@@ -19,7 +19,6 @@ from mynode.base.errors import MyNodeError
 from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
 from mynode.base.sql_errors import DeadlockError, SqlError
-from mynode.machine.commands import TransactionCommand, encode_command
 from mynode.mvcc.keyspace import NOTIFICATIONS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -44,7 +43,7 @@ from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import SqlEngine
-from mynode.transactions.coordinator import Level, Submission, command_of
+from mynode.transactions.coordinator import Level, Submission
 from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
 from mynode.values.sizes import has_long_value
@@ -253,10 +252,7 @@ class ShortStatements:
             if data.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
                 return None  # It must hear itself before its reply, and a batcher can answer before this node applies.
             submission = self._explicit.submission_of(request, coordinator)
-            command = yield from command_of(submission, (yield from coordinator.final()), ENCODED_COMMIT)
-            if not isinstance(command, TransactionCommand):
-                unreachable("a small transaction has no parts")
-            answer = yield from _in_batch(BatchedCommit(request.session_id, encode_command(command)), submission)
+            answer = yield from _in_batch(_commit_of(submission, (yield from coordinator.final())), submission)
             if isinstance(answer, Lost):
                 yield from coordinator.check_duplicates()
                 raise lost_conflict(coordinator.level)
@@ -266,6 +262,12 @@ class ShortStatements:
             data.locks.release_all(is_committed=answer.numbers is not None)
         data.use(data.end_block())
         return self._runner.reply(request, COMMITTED, version)
+
+
+def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:
+    reads, statement = final.reads, (submission.session, submission.sequence, submission.floor)
+    read = tuple(reads.keys), tuple(reads.ranges), tuple(reads.present)
+    return BatchedCommit(*statement, final.version, *read, final.writes.values.copy())
 
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Generator
 from dataclasses import astuple, dataclass
 from functools import lru_cache
-from typing import TypeAlias, TypeVar, assert_never
+from typing import TypeAlias, TypeVar
 
 import msgpack
 
@@ -102,20 +102,16 @@ def encode_result(answer: WriteResult | MyNodeError) -> bytes:
     If the statement ran more than once, [rows affected, runs] replaces the rows affected. If there are notices, that
     element is [rows affected, runs, notices: [the fields of each, ...]].
     """
-    match answer:
-        case WriteResult():
-            done = answer.completion
-            is_plain = done.runs == 1 and not done.notices
-            counts = done.rows_affected if is_plain else (done.rows_affected, done.runs, *_packable(done.notices))
-            if not answer.columns:
-                return _tag_only(done.tag, done.rows_affected) if is_plain else pack((done.tag, counts))
-            shape = [(column.name, column.type_name) for column in answer.columns]
-            return pack((done.tag, counts, shape, [encode_record(row) for row in answer.rows]))
-        case MyNodeError():
-            subject = () if answer.subject is None else (astuple(answer.subject),)
-            return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
-        case _:
-            assert_never(answer)
+    if not isinstance(answer, WriteResult):
+        subject = () if answer.subject is None else (astuple(answer.subject),)
+        return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
+    done = answer.completion
+    is_plain = done.runs == 1 and not done.notices
+    counts = done.rows_affected if is_plain else (done.rows_affected, done.runs, *_packable(done.notices))
+    if not answer.columns:
+        return _tag_only(done.tag, done.rows_affected) if is_plain else pack((done.tag, counts))
+    shape = [(column.name, column.type_name) for column in answer.columns]
+    return pack((done.tag, counts, shape, [encode_record(row) for row in answer.rows]))
 
 
 @lru_cache(256)

@@ -318,7 +318,7 @@ class Coordinator:
 
     def _is_plain(self, statement: Transaction, written: Collection[bytes]) -> bool:
         """Whether the statement can do without locks: its reads are validated, and the gate can derive its locks."""
-        return self.is_lenient and not (statement.notes.is_explicit or any(key[:1] == CATALOG for key in written))
+        return self.is_lenient and not (statement.notes.is_explicit or min(written, default=ROWS)[:1] == CATALOG)
 
     def _gains_from_locks(self, written: Collection[bytes]) -> bool:
         """Whether a plain statement asks for locks. They cannot save a write of a row that was read before."""

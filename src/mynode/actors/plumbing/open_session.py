@@ -127,8 +127,6 @@ class OpenSession:
         self.effect: object = None
         self.is_holding = False
         self._data, self.locks = session.data, session.data.locks
-        self._rows = 0
-        self._sqlstate: str | None = None
         self._is_running = False
         self._ending: MyNodeError | None = None
         """Why the transaction must end as soon as the session is idle."""
@@ -151,7 +149,7 @@ class OpenSession:
         """A statement begins."""
         if self._ending is not None:
             self.release_idle(now)
-        self.started, self._rows, self._sqlstate, self._is_running = now, 0, None, True
+        self.started, self._is_running = now, True
         if (block := self._data.block) is None or not block.holds_view:
             self.view_deadline = inf
             if block is None:
@@ -183,25 +181,21 @@ class OpenSession:
             self._access.unlock(locks.releases)
             locks.releases = []
 
-    def note_end(self, reply: StatementReply) -> None:
-        """This final reply is sent next."""
-        if reply.completion is not None:
-            self.succeeded = reply.sequence
-            self._rows = reply.completion.rows_affected
-        elif reply.error is not None:
-            self._sqlstate = reply.error.sqlstate
-            if self._sqlstate == CorruptionError.sqlstate:
-                self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
-
-    def end(self, now: float, counts: StatementCounts | None = None) -> None:
-        """The statement has ended. Keep only what the transaction or a cursor needs."""
+    def end(self, now: float, reply: StatementReply | None, counts: StatementCounts | None = None) -> None:
+        """The statement has ended, with this final reply. Keep only what the transaction or a cursor needs."""
         session, data, seconds = self.session, self._data, now - self.started
-        self._is_running, self.effect = False, None
-        session.ended(seconds, self._rows, self._sqlstate, counts)
+        self._is_running, self.effect, rows, sqlstate = False, None, 0, None
+        if reply is not None and reply.completion is not None:
+            self.succeeded, rows = reply.sequence, reply.completion.rows_affected
+        elif reply is not None and reply.error is not None:
+            sqlstate = reply.error.sqlstate
+            if sqlstate == CorruptionError.sqlstate:
+                self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
+        session.ended(seconds, rows, sqlstate, counts)
         if seconds >= self.timeouts.logged_s:
             text, plan = session.explained(self._access.newest_view)
             waits = {name: ms for name, ms in self.waits.items() if ms}
-            log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=self._sqlstate, **waits, plan=plan)
+            log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=sqlstate, **waits, plan=plan)
         if self.waits:
             self.waits.clear()
         if data.advisory.is_used:
@@ -209,11 +203,10 @@ class OpenSession:
         if data.block is not None or data.cursors.by_name:
             self.is_holding, self._idle_since = True, now
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
-            self._give_back()
         else:
             self.is_holding, self._ending, self._idle_deadline = False, None, inf
-            if self.seat is not None:
-                self._give_back()
+        if self.seat is not None or (self.is_holding and data.held_bytes > SMALL_BYTES):
+            self._give_back()
         if self.locks.releases:
             self.send_releases()
 
@@ -225,10 +218,10 @@ class OpenSession:
             return inf
         if self._ending is not None:
             return self.started
-        return min(self._idle_deadline, self._view_release()) if block and block.holds_view else self._idle_deadline
-
-    def _view_release(self) -> float:
-        return min(self.view_deadline, inf if self._data.cursors.by_name else self._idle_since + IDLE_VIEW_S)
+        if block is None or not block.holds_view:
+            return self._idle_deadline
+        unused = inf if self._data.cursors.by_name else self._idle_since + IDLE_VIEW_S
+        return min(self._idle_deadline, self.view_deadline, unused)
 
     def release_idle(self, now: float) -> None:
         """Release what an idle session must not hold any longer."""
@@ -241,7 +234,7 @@ class OpenSession:
         elif now >= self._idle_deadline:
             session.time_out_transaction()
             self._idle_deadline = inf
-        elif session.holds_view and now >= self._view_release():
+        elif session.holds_view and now >= self.idle_until():
             session.let_go_of_view()
         self.send_releases()
 

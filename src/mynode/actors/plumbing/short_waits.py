@@ -58,18 +58,17 @@ class ShortWaits(Generic[T]):
 
     def begin(self, statement: T, effect: SessionEffect) -> None:
         """Begin to wait for an effect. What can be shared leaves with `flush`."""
-        match effect:
-            case OpenFreshView():
-                self._readers.append(statement)
-            case RunInBatch():
-                self._jobs.append((statement, effect.job))
-            case Lock():
-                granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, [statement])
-                self._access.ask_locks(effect, granted)
-            case OpenView(at_least):
-                self._access.ask_view(at_least, Forwarded(self._front.post, [statement]))
-            case _:
-                unreachable(f"a short statement cannot wait for {effect}")
+        if type(effect) is RunInBatch:
+            self._jobs.append((statement, effect.job))
+        elif type(effect) is OpenFreshView:
+            self._readers.append(statement)
+        elif type(effect) is Lock:
+            granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, [statement])
+            self._access.ask_locks(effect, granted)
+        elif type(effect) is OpenView:
+            self._access.ask_view(effect.at_least, Forwarded(self._front.post, [statement]))
+        else:
+            unreachable(f"a short statement cannot wait for {effect}")
 
     def flush(self) -> None:
         """Send one request for a fresh view, and the jobs for the batcher."""

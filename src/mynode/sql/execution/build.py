@@ -359,6 +359,8 @@ class Builder:
         """The rows that a statement changes. They are collected first if it could otherwise read its own writes."""
         if self._among_changes:
             return as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
+        if (rows_of := self._at_once(node)) is not None:
+            return operators.value_rows(rows_of)
         return self.query(node) if _reads_at_once(node) else operators.gathered(self.query(node))
 
     def _at_once(self, node: plan.QueryNode) -> RowsOf | None:

@@ -18,6 +18,8 @@ from decimal import Decimal
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
 
+from msgspec import Struct
+
 from mynode.base.disk.temporary import Block
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
@@ -189,15 +191,12 @@ class Spool(Sequence[T]):
         return items, self._starts[number]
 
 
-class Backlog:
+class Backlog(Struct, eq=False):
     """Rows that are noted one by one, for later in the statement. The usual few need no `Spool`."""
 
-    __slots__ = ("_memory", "_rows", "_spool")
-
-    def __init__(self, memory: Memory) -> None:
-        self._memory = memory
-        self._rows: list[Row] = []
-        self._spool: Spool[Row] | None = None
+    _memory: Memory
+    _rows: list[Row] = []
+    _spool: Spool[Row] | None = None
 
     def __bool__(self) -> bool:
         return bool(self._rows) or self._spool is not None
