@@ -7,7 +7,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from subprocess import DEVNULL, Popen
 
@@ -18,6 +18,7 @@ from mynode.base.errors import MyNodeError
 from mynode.testing.cluster import free_addresses
 
 IDLE_S = 10
+PATIENCE_S = 60
 WORK = (
     "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT UNIQUE, amount NUMERIC, at TIMESTAMPTZ DEFAULT now())",
     *(f"INSERT INTO t VALUES ({number}, 'name {number}', {number % 7}.5)" for number in range(100)),
@@ -29,13 +30,12 @@ WORK = (
 
 
 async def first_answer(address: str) -> None:
-    while True:
-        try:
-            async with mynode.trio.connect(address) as client:
-                await client.execute("SELECT 1", timeout=0.1)
-        except MyNodeError:
-            continue
-        return
+    with trio.fail_after(PATIENCE_S):
+        while True:
+            with suppress(MyNodeError):
+                async with mynode.trio.connect(address) as client:
+                    await client.execute("SELECT 1", timeout=0.1)
+                return
 
 
 def processor_s(process: Path) -> float:
