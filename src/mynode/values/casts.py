@@ -340,31 +340,27 @@ _CASTS: Final = (
         for target in TEXTS
         if source is not target
     ),
-    *(
-        Cast(
-            source,
-            target,
-            CastLevel.ASSIGNMENT,
-            _TO_TEXTS.get(target, Inet.with_prefix if source is INET else formatter(source)),
-        )
-        for source in (*_NOT_TEXTS, RECORD)
-        for target in TEXTS
-    ),
-    *(
-        Cast(source, target, CastLevel.EXPLICIT, partial(parse_text, target=target))
-        for source in TEXTS
-        for target in _NOT_TEXTS
-    ),
 )
 
 _BY_TYPES: Final = {(cast.source, cast.target): cast for cast in _CASTS}
+
+
+@lru_cache(_KEPT_CASTS)
+def _built_in(source: SqlType, target: SqlType) -> Cast | None:
+    """The hundreds of casts to and from texts are made on demand."""
+    if target in TEXTS and (source in _NOT_TEXTS or source is RECORD):
+        write = Inet.with_prefix if source is INET else formatter(source)
+        return Cast(source, target, CastLevel.ASSIGNMENT, _TO_TEXTS.get(target, write))
+    if source in TEXTS and target in _NOT_TEXTS:
+        return Cast(source, target, CastLevel.EXPLICIT, partial(parse_text, target=target))
+    return _BY_TYPES.get((source, target))
 
 
 def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None:
     """The cast between two different, known types, if there is one that happens at this level."""
     if source.fields and (target.fields or target is RECORD):
         return _between_rows(source, target)
-    cast = _BY_TYPES.get((RECORD if source.fields else source, target))
+    cast = _built_in(RECORD if source.fields else source, target)
     if cast is None and source.element is not None and target.element is not None:
         cast = _between_arrays(source, target)
     if cast is None and (range_within(source) or range_within(target)):
