@@ -12,7 +12,7 @@ from typing import Final
 
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.conditional import choice
-from mynode.sql.functions.registry import FUNCTIONS
+from mynode.sql.functions.registry import all_functions
 from mynode.sql.plan.expression_text import literal
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import (
@@ -155,7 +155,7 @@ def _largest_array(random: Random, array: SqlType, element: SqlType) -> str:
 def largest_calls(random: Random, length: int, calls_each: int) -> Iterator[str]:
     """For each function so many calls, one after another; all texts of the first one are long."""
     choices = [choice(name, type_) for name in ("greatest", "least", "nullif") for type_ in COMPARABLE_TYPES]
-    for function in (*FUNCTIONS, *choices):
+    for function in (*all_functions(), *choices):
         if function.columns:
             continue  # It may return rows without end, between which it pauses.
         for number in range(calls_each if function.parameters else 1):

@@ -11,7 +11,7 @@ import pytest
 
 from mynode.base.limits import MIB
 from mynode.base.pausing import Pause, paced
-from mynode.sql.functions.registry import FUNCTIONS
+from mynode.sql.functions.registry import all_functions
 from tests.support.examples import IS_SOAK
 from tests.support.largest_calls import largest_calls
 from tests.support.sql_sessions import LocalSession, SessionDatabase
@@ -57,7 +57,7 @@ def blocks(session: LocalSession, sql: str, errors: Sequence[str] = (), times: i
 def test_every_function_pauses() -> None:
     session = SessionDatabase().session()
     calls = [f"SELECT {call} IS NULL" for call in largest_calls(Random(1), 4 * MIB, 1)]
-    assert len(calls) > len({function.name for function in FUNCTIONS})
+    assert len(calls) > len({function.name for function in all_functions()})
     assert [sql for sql in calls[:: 1 if IS_SOAK else 11] if blocks(session, sql, BY_ARGUMENTS)] == []
 
 

@@ -11,7 +11,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.counters import Numbers
 from mynode.relation.index_check import check_indexes
-from mynode.sql.functions.late import MEMBERS, members
+from mynode.sql.functions.late import MEMBERS, functions_in, names_in
 from mynode.values.late.api import BINARY, PARSERS
 from mynode.values.types import HSTORE, TSQUERY, TSVECTOR
 from tests.support.sql_database import SqlDatabase
@@ -123,9 +123,9 @@ def test_nothing_is_stored_that_an_old_node_would_misread(statement, monkeypatch
         database.execute(statement)
 
 
-@pytest.mark.parametrize("extension", MEMBERS)
-def test_the_names_of_late_functions_are_listed(extension):
-    assert {function.name for function in members(extension)} == set(MEMBERS[extension][1].split())
+@pytest.mark.parametrize("module", MEMBERS)
+def test_the_names_of_late_functions_are_listed(module):
+    assert {function.name for function in functions_in(module)} == set(names_in(module))
 
 
 @pytest.mark.parametrize(

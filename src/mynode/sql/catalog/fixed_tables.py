@@ -27,7 +27,7 @@ from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.conversions import is_same_value
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.large_objects import LARGE_OBJECTS
-from mynode.sql.functions.registry import AGGREGATES, FUNCTIONS
+from mynode.sql.functions.registry import AGGREGATES, all_functions
 from mynode.values.arrays import Vector
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import (
@@ -163,7 +163,9 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
     for oid, (name, parameters, result) in sorted(conversion_functions().items()):
         yield oid, name, "f", True, False, "i", len(parameters), result, Vector(parameters), name
     called = {
-        (function.name, *map(str, function.parameters)): function for function in FUNCTIONS if not function.is_operator
+        (function.name, *map(str, function.parameters)): function
+        for function in all_functions()
+        if not function.is_operator
     }
     aggregates = {(aggregate.name, *map(str, _parameters(aggregate))): aggregate for aggregate in AGGREGATES}
     oids = checksum_oids(iter(called.keys() | aggregates.keys()))
@@ -207,7 +209,7 @@ def _operators(_: CatalogObjects) -> Iterator[Row]:
     """Their oids are below those of users' objects, or pg_dump would write them. The same holds for casts."""
     symbols = {
         (function.name, tuple(type_.oid for type_ in function.parameters)): function.result.oid
-        for function in FUNCTIONS
+        for function in all_functions()
         if function.is_operator and len(function.parameters) <= 2 and not function.name[0].isalpha()
     }
     for oid, ((name, types), result) in enumerate(sorted(symbols.items()), _FIRST_OPERATOR):

@@ -18,7 +18,7 @@ from mynode.sql.catalog.types import type_rows
 from mynode.sql.collations.objects import all_collations
 from mynode.sql.extensions.available import AVAILABLE, PLPGSQL, extensions_of
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.late import MEMBERS, members
+from mynode.sql.functions.late import members
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import parse_stored
 from mynode.sql.syntax.keywords import string_literal
@@ -69,7 +69,7 @@ def _members(objects: CatalogObjects) -> Iterator[tuple[int, Extension, Function
     found = {
         (extension.name, function.name, *map(str, function.parameters)): (extension, function)
         for extension in objects.catalog.additions.extensions
-        for function in (members(extension.name) if extension.name in MEMBERS else ())
+        for function in members(extension.name)
         if not function.is_operator
     }
     return ((oid, *found[key]) for key, oid in checksum_oids(iter(found)).items())

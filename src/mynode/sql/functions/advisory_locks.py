@@ -42,4 +42,4 @@ def _functions() -> Iterator[Function]:
     yield _VOLATILE("pg_advisory_unlock_all", (), VOID, _unlock_all)
 
 
-ADVISORY_LOCKS: Final = tuple(_functions())
+FUNCTIONS: Final = tuple(_functions())

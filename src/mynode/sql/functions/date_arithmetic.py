@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from calendar import monthrange
+import calendar
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -62,7 +62,7 @@ def _months_later(value: datetime, months: int) -> datetime:
     year, month = divmod(value.year * MONTHS_PER_YEAR + value.month - 1 + months, MONTHS_PER_YEAR)
     if not 1 <= year <= 9999:
         raise DatetimeOverflowError("timestamp out of range")
-    return value.replace(year, month + 1, min(value.day, monthrange(year, month + 1)[1]))
+    return value.replace(year, month + 1, min(value.day, calendar.monthrange(year, month + 1)[1]))
 
 
 def difference(left: datetime, right: datetime) -> Interval:
@@ -82,7 +82,7 @@ def age(left: datetime, right: datetime) -> Interval:
     days, time = divmod(since_midnight(last.time()) - since_midnight(first.time()), DAY)
     days += last.day - first.day
     if days < 0:
-        days += monthrange(first.year, first.month)[1]
+        days += calendar.monthrange(first.year, first.month)[1]
         months -= 1
     found = Interval(months, days, time // MICROSECOND)
     return found if left >= right else negate(found)

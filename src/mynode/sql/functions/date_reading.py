@@ -7,9 +7,9 @@ without a year belongs to the year 1 BC in PostgreSQL. Here this is an error, be
 
 from __future__ import annotations
 
+import calendar
 import re
 from bisect import bisect_left
-from calendar import monthrange
 from collections import Counter
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, time, timedelta, timezone
@@ -446,12 +446,12 @@ def _in_year(year: int, day_of_year: int, month: int, day: int) -> tuple[int, in
 
     The month is 13 if the year has fewer days.
     """
-    ends = [0, *accumulate(monthrange(year, month)[1] for month in range(1, 13))]
+    ends = [0, *accumulate(calendar.monthrange(year, month)[1] for month in range(1, 13))]
     found = max(bisect_left(ends, day_of_year), 1)
     return month if month > 1 else found, day if day > 1 else day_of_year - ends[found - 1]
 
 
-DATE_READING: Final = (
+FUNCTIONS: Final = (
     Function("to_date", (TEXT, TEXT), DATE, text_to_date),
     Function("to_timestamp", (TEXT, TEXT), TIMESTAMPTZ, text_to_time),
 )

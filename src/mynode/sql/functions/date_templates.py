@@ -157,7 +157,7 @@ def _word(item: Item, value: datetime) -> str:
     return word.ljust(width) if is_filled else word
 
 
-DATE_TEMPLATES: Final = (
+FUNCTIONS: Final = (
     *(Function("to_char", (type_, TEXT), TEXT, time_to_text, nullable=True) for type_ in (TIMESTAMP, TIMESTAMPTZ)),
     Function("to_char", (DATE, TEXT), TEXT, date_to_text, nullable=True),
 )

@@ -17,7 +17,7 @@ def _hash(bits: int, value: str | int, seed: int = 0) -> int:
 
 
 _TYPES: Final = {"text": TEXT, "int2": SMALLINT, "int4": INTEGER, "int8": BIGINT}
-HASHES: Final = (
+FUNCTIONS: Final = (
     *(Function(f"hash{name}", (type_,), INTEGER, partial(_hash, 32)) for name, type_ in _TYPES.items()),
     *(Function(f"hash{name}extended", (type_, BIGINT), BIGINT, partial(_hash, 64)) for name, type_ in _TYPES.items()),
 )

@@ -32,6 +32,6 @@ def parse_identifier(text: str, is_strict: bool = True) -> tuple[str, ...]:
     raise InvalidParameterValueError(f'string is not a valid identifier: "{shortened(text)}"')
 
 
-IDENTIFIERS: Final = tuple(
+FUNCTIONS: Final = tuple(
     Function("parse_ident", parameters, TEXT_ARRAY, parse_identifier) for parameters in ((TEXT,), (TEXT, BOOLEAN))
 )

@@ -127,4 +127,4 @@ def _padded(number: int, width: int) -> str:
     return f"{number:0{width + (number < 0 < width)}d}"
 
 
-INTERVAL_TEMPLATES: Final = (Function("to_char", (INTERVAL, TEXT), TEXT, interval_to_text, nullable=True),)
+FUNCTIONS: Final = (Function("to_char", (INTERVAL, TEXT), TEXT, interval_to_text, nullable=True),)

@@ -63,7 +63,7 @@ def _live_rows(context: CatalogContext, oid: int) -> int:
 
 
 _ASKING: Final = partial(returning, takes_context=True)
-INTROSPECTION: Final = (
+FUNCTIONS: Final = (
     _ASKING(
         "aclexplode",
         (TEXT_ARRAY,),

@@ -524,4 +524,4 @@ def _functions() -> Iterator[Function]:
         yield Function(symbol, (JSONB, JSONPATH), BOOLEAN, run, nullable=True, is_operator=True)
 
 
-JSON_QUERIES: Final = tuple(_functions())
+FUNCTIONS: Final = tuple(_functions())

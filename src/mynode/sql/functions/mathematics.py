@@ -104,7 +104,7 @@ _NUMERIC_FUNCTIONS: Final[dict[str, Implementation]] = {
     "log10": lambda value: logarithm(Decimal(10), value),
 }
 
-MATHEMATICS: Final = (
+FUNCTIONS: Final = (
     *(Function(name, (FLOAT,), FLOAT, run) for name, run in _FLOAT_FUNCTIONS.items()),
     *(Function(name, (NUMERIC,), NUMERIC, run) for name, run in _NUMERIC_FUNCTIONS.items()),
     Function("log", (NUMERIC, NUMERIC), NUMERIC, logarithm),

@@ -136,4 +136,4 @@ def text_to_number(text: str, template: str) -> Decimal | None:
     return multiply(number, with_scale(Decimal(1).scaleb(-layout.shift), SIGNIFICANT_DIGITS))
 
 
-NUMBER_READING: Final = (Function("to_number", (TEXT, TEXT), NUMERIC, text_to_number, nullable=True),)
+FUNCTIONS: Final = (Function("to_number", (TEXT, TEXT), NUMERIC, text_to_number, nullable=True),)

@@ -359,7 +359,7 @@ def _numeral(number: int) -> str:
     return "".join(parts)
 
 
-NUMBER_TEMPLATES: Final = (
+FUNCTIONS: Final = (
     Function("to_char", (NUMERIC, TEXT), TEXT, numeric_to_text),
     *(Function("to_char", (type_, TEXT), TEXT, integer_to_text) for type_ in (INTEGER, BIGINT)),
     Function("to_char", (REAL, TEXT), TEXT, float_to_text),

@@ -21,16 +21,15 @@ versions created as INTEGER are BIGINT now.
 
 from __future__ import annotations
 
+import difflib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from difflib import get_close_matches
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, UndefinedFunctionError
-from mynode.sql.functions.advisory_locks import ADVISORY_LOCKS
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import extreme_of_enum
 from mynode.sql.functions.arithmetic import ARITHMETIC
@@ -42,42 +41,30 @@ from mynode.sql.functions.catalog import CATALOG
 from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum
 from mynode.sql.functions.conditional import CONDITIONAL
 from mynode.sql.functions.date_arithmetic import DATE_ARITHMETIC
-from mynode.sql.functions.date_reading import DATE_READING
-from mynode.sql.functions.date_templates import DATE_TEMPLATES
 from mynode.sql.functions.dates import DATES
 from mynode.sql.functions.encodings import ENCODINGS
 from mynode.sql.functions.formatting import FORMATTING
 from mynode.sql.functions.function import Aggregate, Function
-from mynode.sql.functions.hashes import HASHES
-from mynode.sql.functions.identifiers import IDENTIFIERS
 from mynode.sql.functions.inet import INET_FUNCTIONS
-from mynode.sql.functions.interval_templates import INTERVAL_TEMPLATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES, INTERVALS
-from mynode.sql.functions.introspection import INTROSPECTION
 from mynode.sql.functions.json_changes import JSON_CHANGES
-from mynode.sql.functions.json_queries import JSON_QUERIES
 from mynode.sql.functions.json_reading import JSON_READING
 from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
 from mynode.sql.functions.large_objects import LARGE_OBJECTS
-from mynode.sql.functions.late import installed, is_late, late_functions, owners
-from mynode.sql.functions.mathematics import MATHEMATICS
-from mynode.sql.functions.number_reading import NUMBER_READING
-from mynode.sql.functions.number_templates import NUMBER_TEMPLATES
+from mynode.sql.functions.late import BUILT_IN, installed, is_late, late_functions, members, names_of, owners
 from mynode.sql.functions.numeric import NUMERICS
 from mynode.sql.functions.object_names import OBJECT_NAMES
 from mynode.sql.functions.operator_names import operators_by_name
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import PARTITIONS
 from mynode.sql.functions.patterns import PATTERNS
-from mynode.sql.functions.regular_expressions import REGULAR_EXPRESSIONS
 from mynode.sql.functions.sequences import SEQUENCES
 from mynode.sql.functions.series import SERIES
 from mynode.sql.functions.sleeping import SLEEPING
 from mynode.sql.functions.strings import STRINGS
 from mynode.sql.functions.system import SYSTEM
 from mynode.sql.functions.times import TIMES
-from mynode.sql.functions.trigonometry import TRIGONOMETRY
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.other_databases import hint_for_function
@@ -116,43 +103,30 @@ def _by_name(functions: Iterable[Function]) -> dict[str, tuple[Function, ...]]:
     return dict(by_name)
 
 
-FUNCTIONS: Final = (
+_LOADED: Final = (
     *operators_by_name((*ARITHMETIC, *NUMERICS, *COMPARISONS, *STRINGS, *JSON_CHANGES)),
     *ARITHMETIC,
     *NUMERICS,
-    *MATHEMATICS,
-    *TRIGONOMETRY,
     *BITS,
-    *IDENTIFIERS,
     *BIT_STRINGS,
     *INET_FUNCTIONS,
     *DATES,
     *DATE_ARITHMETIC,
     *INTERVALS,
-    *INTERVAL_TEMPLATES,
     *TIMES,
-    *DATE_TEMPLATES,
-    *DATE_READING,
-    *NUMBER_TEMPLATES,
-    *NUMBER_READING,
     *COMPARISONS,
     *CONDITIONAL,
     *STRINGS,
     *PATTERNS,
-    *REGULAR_EXPRESSIONS,
     *CATALOG,
     *PARTITIONS,
     *SEQUENCES,
     *SERIES,
     *SLEEPING,
     *BACKENDS,
-    *ADVISORY_LOCKS,
-    *HASHES,
-    *INTROSPECTION,
     *LARGE_OBJECTS.values(),
     *JSON_VALUES,
     *JSON_READING,
-    *JSON_QUERIES,
     *JSON_RECORDS,
     *JSON_CHANGES,
     *FORMATTING,
@@ -161,8 +135,8 @@ FUNCTIONS: Final = (
     *OBJECT_NAMES,
     *SYSTEM,
 )
-_OPERATORS: Final = _by_name(function for function in FUNCTIONS if function.is_operator)
-_FUNCTIONS: Final = _by_name(function for function in FUNCTIONS if not function.is_operator)
+_OPERATORS: Final = _by_name(function for function in _LOADED if function.is_operator)
+_FUNCTIONS: Final = _by_name(function for function in _LOADED if not function.is_operator)
 if TYPE_CHECKING:
     from mynode.sql.functions import ranges
 else:
@@ -174,6 +148,11 @@ _CACHED_CHOICES: Final = 4_096
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
 _AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | {aggregate.name for aggregate in AGGREGATES}
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
+
+
+def all_functions() -> Sequence[Function]:
+    """The built-in functions and operators, without those of full-text search. Raises `LoadError`."""
+    return (*_LOADED, *members(BUILT_IN))
 
 
 def resolve_operator(
@@ -333,7 +312,7 @@ def _with_late(
     """The candidates, and those of `late`. One that takes and returns any row is made for the row type at hand."""
     late = [
         _for_rows(each, types[0]) if each.result is RECORD and not each.columns and types and types[0].fields else each
-        for each in late_functions(name, extensions)
+        for each in late_functions(name, (None, *extensions))
     ]
     made = {each.parameters for each in late}
     return (*(each for each in known if each.parameters not in made), *late)
@@ -346,6 +325,7 @@ def _for_rows(function: Function, row: SqlType) -> Function:
 
 def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) -> Sequence[Function]:
     """The functions with this name, including those that are made for each row, enumerated, range or late type."""
+    known = (*known, *late_functions(name, (BUILT_IN,)))
     named = (RANGE_NAMES[name],) if name in RANGE_NAMES else types
     if (of_ranges := next(filter(None, map(range_within, named)), None)) is not None:
         known = (*known, *ranges.functions_of(of_ranges).get(name, ()))
@@ -434,5 +414,5 @@ def _hint(name: str) -> str:
     elsewhere = hint_for_function(name)
     if elsewhere is not None:
         return elsewhere
-    near = get_close_matches(name, [*_FUNCTIONS, *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS], 1)
+    near = difflib.get_close_matches(name, [*_FUNCTIONS, *names_of(BUILT_IN), *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS], 1)
     return f"Perhaps you meant the function {near[0]}." if near else "There is no function of this name."

@@ -398,7 +398,7 @@ def _replacement_pieces(replacement: str) -> tuple[str | int, ...]:
 _TEXTS: Final = (TEXT, TEXT)
 _ARRAY: Final = array_of(TEXT) or TEXT
 
-REGULAR_EXPRESSIONS: Final = (
+FUNCTIONS: Final = (
     Function("~", _TEXTS, BOOLEAN, matches, is_operator=True),
     Function("~*", _TEXTS, BOOLEAN, matches_any_case, is_operator=True),
     Function("!~", _TEXTS, BOOLEAN, lambda text, pattern: not matches(text, pattern), is_operator=True),

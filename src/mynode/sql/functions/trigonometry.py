@@ -131,7 +131,7 @@ _FUNCTIONS: Final[dict[str, Callable[[float], float]]] = {
     "atanh": _within(math.atanh, infinite_at_1=True),
 }
 
-TRIGONOMETRY: Final = (
+FUNCTIONS: Final = (
     *(Function(name, (FLOAT,), FLOAT, run) for name, run in _FUNCTIONS.items()),
     Function("atan2d", (FLOAT, FLOAT), FLOAT, lambda y, x: math.atan2(y, x) / _ATAN_1 * 45),
 )

@@ -21,7 +21,7 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.catalog.view_definition import bound_view
+from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.routines.conditions import bind_condition

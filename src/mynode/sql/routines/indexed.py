@@ -40,7 +40,7 @@ from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.functions.late import MEMBERS
+from mynode.sql.functions.late import names_of
 from mynode.sql.routines.data_types import TRIGGER
 from mynode.sql.routines.dependents import types_of
 from mynode.sql.routines.settings import WITHOUT_SESSION
@@ -146,8 +146,7 @@ def _words(*texts: str | None) -> set[str]:
 def _is_needed(added: Added, words: set[str]) -> bool:
     if not isinstance(added, Extension):
         return _words(added.name) <= words
-    names = MEMBERS[added.name][1].split() if added.name in MEMBERS else []
-    return any(_words(name) <= words for name in names)  # An operator has no words.
+    return any(_words(name) <= words for name in names_of(added.name))  # An operator has no words.
 
 
 def _anonymous(original: Owned) -> Owned:
