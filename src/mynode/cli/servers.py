@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from mynode.base.process.imports import hidden
+from mynode.cli.lean_imports import lean_imports
 
 if TYPE_CHECKING:
     from mynode.base.address import Address
@@ -20,13 +20,11 @@ if TYPE_CHECKING:
 NODES: Final = 5
 BASE_PORT: Final = 9601
 DATA_DIR: Final = Path("data")
-_UNUSED: Final = ("pydantic", "rich", "bz2", "lzma")
-"""betterproto2, structlog and shutil import these if they can."""
 
 
 def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
     """Run one node, until a signal."""
-    with hidden(*_UNUSED):
+    with lean_imports():
         from mynode.cluster.node_process import run_node_process
         from mynode.config import load_config
 
@@ -35,7 +33,7 @@ def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
 
 def cluster(nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
     """Run a cluster and its console, until a signal. By default it has as many nodes as before, or `NODES`."""
-    with hidden(*_UNUSED):
+    with lean_imports():
         from mynode.cluster.directory import known_size
         from mynode.cluster.local import run_local_cluster
 

@@ -32,8 +32,7 @@ from mynode.base.sql_errors import (
     SqlError,
     SqlSyntaxError,
 )
-from mynode.postgres import function_calls, replies
-from mynode.postgres.copying import Copying, is_copy
+from mynode.postgres import copying, function_calls, replies
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
@@ -60,7 +59,7 @@ from mynode.postgres.requests import (
 )
 from mynode.postgres.rounds import Rounds
 from mynode.postgres.session import PostgresSession, StatementFailed
-from mynode.postgres.statements import FORGETS, Statement
+from mynode.postgres.statements import FORGETS, Statement, is_copy
 from mynode.postgres.switchboard import Line, Switchboard
 from mynode.session.api import ColumnInfo, Completion, ErrorInfo, TransactionStatus, Value
 from mynode.session.settings import SPELLINGS
@@ -92,7 +91,6 @@ class PostgresConnection:
         self._exchange = exchange
         self._switchboard = switchboard
         self._session = session
-        self._copying = Copying(exchange, session)
         self._statements: dict[str, Statement] = {}
         self._portals: dict[str, Portal] = {}
         self._runner = Portals(exchange, session)
@@ -314,7 +312,7 @@ class PostgresConnection:
             self._exchange.replies += replies.command_complete("DEALLOCATE")
             return
         if is_copy(text):
-            await self._copying.run(text, is_last=is_last)
+            await copying.Copying(self._exchange, self._session).run(text, is_last=is_last)
             return
         await self._runner.run(Portal("", Statement(text), tells_columns=True), 0, is_last=is_last, is_simple=True)
 
@@ -456,7 +454,7 @@ class PostgresConnection:
         elif portal.completion is None and is_copy(sql):
             portal.completion = Completion("COPY", -1)
             self._exchange.replies += no_rows
-            await self._copying.run(sql, is_last=is_last)
+            await copying.Copying(self._exchange, self._session).run(sql, is_last=is_last)
         else:
             await self._runner.run(portal, max_rows, is_last=is_last)
 

@@ -9,7 +9,6 @@ next row, whose line is known.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -17,7 +16,7 @@ from itertools import chain, islice
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError, QueryCanceledError
-from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES, MAX_STATEMENT_BYTES
+from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
@@ -37,7 +36,6 @@ from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import Category
 
 ROWS_AT_ONCE: Final = 4_096
-_IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 _LONGEST_SHOWN: Final = 100
 _HEADER_BYTES: Final = 5
 """What a message has besides its data."""
@@ -46,11 +44,6 @@ _PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
 DEFER_REFERENCES: Final = "SET CONSTRAINTS FOR COPY DEFERRED"
 CHECK_REFERENCES: Final = "SET CONSTRAINTS FOR COPY IMMEDIATE"
 """These surround the INSERTs, so that a row can refer to a later one; see `sql.execution.deferral`."""
-
-
-def is_copy(sql: str) -> bool:
-    """Whether the statement is a COPY. Other statements are ruled out quickly."""
-    return len(sql) <= MAX_STATEMENT_BYTES and _IS_COPY.match(sql) is not None
 
 
 class Copying:

@@ -9,8 +9,8 @@ from functools import cached_property
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, Final
 
+from mynode.base.limits import MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import ParameterCountError
-from mynode.postgres.copying import is_copy
 from mynode.postgres.formats import bound_types, decoder, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.requests import Bind
@@ -23,10 +23,16 @@ if TYPE_CHECKING:
 
 DECODERS_KEPT: Final = 128
 """A statement with more parameters does not remember how to read them."""
+_IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
 _RUN_AHEAD: Final = frozenset(("SELECT", "INSERT", "UPDATE", "DELETE", "VALUES", "WITH"))
 _SETS: Final = re.compile("set_config", re.IGNORECASE)
 """A query can call this function, for example to set the time zone in which later parameters are read."""
+
+
+def is_copy(sql: str) -> bool:
+    """Whether the statement is a COPY. Other statements are ruled out quickly."""
+    return len(sql) <= MAX_STATEMENT_BYTES and _IS_COPY.match(sql) is not None
 
 
 def is_ordinary(sql: str) -> bool:

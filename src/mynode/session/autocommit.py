@@ -53,10 +53,10 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_build import IndexTooBigError
+from mynode.session import index_build
 from mynode.session.api import StatementRequest
 from mynode.session.as_of import view_as_of
 from mynode.session.effects import OpenFreshView, OpenView
-from mynode.session.index_build import IndexBuild
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
 from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, is_forgotten, open_view
@@ -248,7 +248,7 @@ class Autocommit:
             answer = yield from runner.locked(coordinator, partial(self._run, write), None)
         except IndexTooBigError as needed:
             runner.data.locks.release_all()
-            yield from IndexBuild(needed, transaction, self._random, runner.data.locks).run()
+            yield from index_build.IndexBuild(needed, transaction, self._random, runner.data.locks).run()
             return None
         except (DeadlockError, LockNotAvailableError):
             raise

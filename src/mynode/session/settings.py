@@ -9,10 +9,10 @@ support are rejected:
 
 from __future__ import annotations
 
+import difflib
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
-from difflib import get_close_matches
 from functools import cached_property
 from typing import Final
 
@@ -304,7 +304,7 @@ def find_setting(name: str, position: int | None) -> Setting:
         return found
     if "." in name and len(name.encode()) <= 2 * MAX_IDENTIFIER_BYTES:
         return _OF_APPLICATIONS
-    near = get_close_matches(name, SETTINGS, 1)
+    near = difflib.get_close_matches(name, SETTINGS, 1)
     raise UndefinedSettingError(
         f'unrecognized configuration parameter "{name}"',
         position=position,

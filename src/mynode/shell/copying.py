@@ -26,11 +26,11 @@ from mynode.postgres.copying import (
     columns_query,
     field_at_fault,
     insert_of,
-    is_copy,
     number_columns,
     select_of,
 )
 from mynode.postgres.formats import text_of
+from mynode.postgres.statements import is_copy
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
 from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
 from mynode.shell.spreadsheets import Formulas

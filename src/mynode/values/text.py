@@ -25,6 +25,7 @@ from mynode.base.sql_errors import (
     NumericOutOfRangeError,
     SqlError,
 )
+from mynode.values import json_paths
 from mynode.values.arrays import Vector, format_array, parse_array
 from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.bit_strings import parse_bits
@@ -35,7 +36,6 @@ from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet, parse_cidr, parse_inet, parse_macaddr
 from mynode.values.interval_texts import format_interval, parse_interval
 from mynode.values.intervals import Interval
-from mynode.values.json_paths import parse_path
 from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import portions, strip
 from mynode.values.range_forms import format_range, parse_range
@@ -389,6 +389,10 @@ def _parse_uuid(text: str) -> uuid.UUID | None:
     return uuid.UUID(hex=text.strip("{}").replace("-", ""))
 
 
+def _parse_path(text: str) -> str:
+    return json_paths.parse_path(text)  # A table that named this function would load its module.
+
+
 _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     BOOLEAN: _parse_boolean,
     **{
@@ -419,7 +423,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     TID: lambda text: text if _TID_FORM.fullmatch(text) else None,
     JSON: Json.parse,
     JSONB: Jsonb.parse,
-    JSONPATH: parse_path,
+    JSONPATH: _parse_path,
     BPCHAR: lambda text: strip(text, " ", start=False),
     NAME: to_name,
     CHAR_BYTE: to_char_byte,

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from importlib import import_module
@@ -53,16 +52,3 @@ class LargeLateModule(LateModule):
     def _try_import(self) -> None:
         with suppress(ImportError, OSError):  # The statement tries again, and reports the error.
             import_module(self._module)
-
-
-@contextmanager
-def hidden(*libraries: str) -> Iterator[None]:
-    """Make these libraries look as if they were not installed, unless they are already imported."""
-    modules: dict[str, Any] = sys.modules
-    absent = [name for name in libraries if name not in modules]
-    modules.update(dict.fromkeys(absent))
-    try:
-        yield
-    finally:
-        for name in absent:
-            del modules[name]

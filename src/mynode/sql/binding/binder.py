@@ -26,6 +26,7 @@ from mynode.base.sql_errors import (
     WindowingError,
 )
 from mynode.sql import plan
+from mynode.sql.binding import ordered_sets
 from mynode.sql.binding.aggregate_calls import (
     aggregate_call,
     check_plain_call,
@@ -41,7 +42,6 @@ from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
-from mynode.sql.binding.ordered_sets import ordered_set
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if
 from mynode.sql.binding.row_values import (
@@ -569,7 +569,7 @@ class Binder:
             return self._each_row(call, node.position) if call.function.columns else call
         node = in_order(node)
         if node.within_group or node.name in ORDERED_SETS:
-            return ordered_set(self, self._calls, node)
+            return ordered_sets.ordered_set(self, self._calls, node)
         if node.over is not None:
             return self._over_window(node, node.over)
         if names_aggregate(node):

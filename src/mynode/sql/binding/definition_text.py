@@ -40,6 +40,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
 from mynode.sql.syntax.keywords import string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.sql.syntax.references import relation_argument
 from mynode.sql.syntax.tokens import tokenize
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import (
@@ -91,24 +92,8 @@ _KEYWORD_VALUES: Final = frozenset(
     )
 )  # fmt: skip
 _KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
-_OF_RELATIONS: Final = frozenset(
-    (
-        "currval",
-        "nextval",
-        "setval",
-        "pg_indexes_size",
-        "pg_relation_size",
-        "pg_table_size",
-        "pg_total_relation_size",
-    )
-)
 _TRIMS: Final = {"btrim": "BOTH", "ltrim": "LEADING", "rtrim": "TRAILING", "trim": "BOTH"}
 _WORDS_BEFORE: Final = {"substring": ("", " FROM ", " FOR "), "overlay": ("", " PLACING ", " FROM ", " FOR ")}
-
-
-def relation_argument(call: ast.FunctionCall) -> ast.Expression | None:
-    """The argument that is a `regclass`, as in `nextval('counter')`, if the function has one."""
-    return call.arguments[0] if call.name in _OF_RELATIONS and call.arguments else None
 
 
 def expression_text(

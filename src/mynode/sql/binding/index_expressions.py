@@ -8,9 +8,9 @@ from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
+from mynode.sql.binding import definition_text
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.definition_text import expression_text, key_text
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
@@ -50,7 +50,7 @@ def shown_expression(table: Table, text: str, *, pretty: bool = False) -> str:
     """An expression or the condition of an index, as PostgreSQL prints it."""
     binder = _binder(table, ColumnIds().of_table(table, table.name), "index expressions")
     with types_of(table):
-        return expression_text(text, binder.value, pretty=pretty, in_utc=True)
+        return definition_text.expression_text(text, binder.value, pretty=pretty, in_utc=True)
 
 
 def shown_keys(table: Table, columns: Sequence[KeyColumn], *, pretty: bool) -> list[str]:
@@ -58,7 +58,7 @@ def shown_keys(table: Table, columns: Sequence[KeyColumn], *, pretty: bool) -> l
     return [
         quote_identifier(table.columns[column.ordinal].name)
         if column.expression is None
-        else key_text(column.expression, shown_expression(table, column.expression, pretty=pretty))
+        else definition_text.key_text(column.expression, shown_expression(table, column.expression, pretty=pretty))
         for column in columns
     ]
 

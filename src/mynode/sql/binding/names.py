@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import difflib
 from collections import abc
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from difflib import get_close_matches
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -225,7 +225,9 @@ class TableNames:
         """A hint at the table or view that was probably meant, if there is one."""
         known = [*self.catalog.tables, *self.catalog.views]
         near = [shown(key) for key in sorted(known) if name_of(key) == name]
-        near = near or get_close_matches(name, [name_of(key) for key in known if schema_of(key) in self.path], 1)
+        near = near or difflib.get_close_matches(
+            name, [name_of(key) for key in known if schema_of(key) in self.path], 1
+        )
         return f'Perhaps you meant the table "{near[0]}".' if near else None
 
     def look_up(self, name: ast.TableName) -> Table | None:
@@ -356,7 +358,7 @@ def find_column(table: Table, name: str, position: int) -> int:
     found = table.ordinal_of(name)
     if found is not None:
         return found
-    near = get_close_matches(name, [column.name for column in table.columns], 1, cutoff=0.5)
+    near = difflib.get_close_matches(name, [column.name for column in table.columns], 1, cutoff=0.5)
     hint = f'Perhaps you meant to reference the column "{table.name}.{near[0]}".' if near else None
     raise UndefinedColumnError(
         f'column "{name}" of relation "{table.name}" does not exist', position=position, hint=hint
@@ -369,7 +371,7 @@ def undefined_type(name: str, position: int) -> UndefinedTypeError:
         return UndefinedTypeError(
             f'type "{name}" does not exist', position=position, hint=f"Run CREATE EXTENSION {name}."
         )
-    near = get_close_matches(name.upper(), sorted(TYPE_NAMES), 1, cutoff=0.7)
+    near = difflib.get_close_matches(name.upper(), sorted(TYPE_NAMES), 1, cutoff=0.7)
     hint = hint_for_type(name) or (f"Perhaps you meant {near[0]}." if near else None)
     return UndefinedTypeError(f'type "{name}" does not exist', position=position, hint=hint)
 

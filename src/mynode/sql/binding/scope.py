@@ -6,9 +6,9 @@ column of the source `a`; `y` must be a column of exactly one source.
 
 from __future__ import annotations
 
+import difflib
 from collections.abc import Iterator
 from dataclasses import replace
-from difflib import get_close_matches
 from itertools import count
 
 from mynode.base.frozen import Frozen
@@ -197,5 +197,5 @@ class Scope(Frozen):
 
     def _hint(self, name: str) -> str | None:
         names = {column.name: column for column in self.columns()}
-        near = get_close_matches(name, names, 1, cutoff=0.5)
+        near = difflib.get_close_matches(name, names, 1, cutoff=0.5)
         return f'Perhaps you meant to reference the column "{names[near[0]].source}.{near[0]}".' if near else None

@@ -17,8 +17,8 @@ from mynode.relation.schema import (
     Table,
     UserType,
 )
+from mynode.sql.binding import definition_text
 from mynode.sql.binding.binder import Binder, check_condition
-from mynode.sql.binding.definition_text import expression_text
 from mynode.sql.binding.dependencies import Name
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.index_expressions import column_types, shown_expression, shown_keys
@@ -111,7 +111,7 @@ def check_condition_text(check: Check, of: Table | UserType, *, pretty: bool = F
     if isinstance(of, Table):
         return stored_text(check.condition, of, pretty=pretty)
     ids = ColumnIds()
-    return expression_text(
+    return definition_text.expression_text(
         check.condition, lambda node: check_condition(domain_scope(of, ids), node, ids), pretty=pretty, of_domain=True
     )
 
@@ -131,7 +131,7 @@ def stored_text(text: str, table: Table | None, *, pretty: bool = False) -> str:
     )
     binder = Binder(Scope(sources), ParameterTypes({}), ids, "stored expressions")
     in_utc = table is not None and any(text == each for each in _always_in_utc(table))
-    printed = expression_text(
+    printed = definition_text.expression_text(
         f"ROW({text})", lambda row: list(map(binder.bind, _entries(row))), pretty=pretty, in_utc=in_utc
     )
     return printed.removeprefix("ROW(").removesuffix(")")

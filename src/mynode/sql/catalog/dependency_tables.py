@@ -13,13 +13,13 @@ from mynode.relation.catalog import FIRST_OID
 from mynode.relation.schema import Check, ForeignKey, Identity, Index, Table, View
 from mynode.sql.binding.dependencies import Kind, functions_named, names_in
 from mynode.sql.binding.late import extensions
+from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.catalog.definitions import columns_of, default_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import CLASS_OID, CONSTRAINT_OID, TYPE_OID, constrained
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.user_types import domain_checks, user_types
-from mynode.sql.catalog.view_definition import bound_view
 from mynode.values.types import Row
 
 _DEFAULT_OID: Final = 2_604

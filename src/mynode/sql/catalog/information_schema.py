@@ -11,13 +11,14 @@ from mynode.relation.names import RelationKey, is_temporary, name_of, relation_k
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType
 from mynode.sql.binding.late import collations, writable_views
+from mynode.sql.catalog import view_definition
+from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.catalog.definitions import check_condition_text, columns_in, default_of, stored_text, with_type
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import COLLATIONS, facts_of
 from mynode.sql.catalog.user_types import user_types
-from mynode.sql.catalog.view_definition import bound_view, view_definition
 from mynode.values.types import (
     BPCHAR,
     DATE,
@@ -86,7 +87,7 @@ def _view_rows(catalog: Catalog) -> Iterator[Row]:
         view, events = catalog.views[name], _events(catalog, name)
         triggers = map(view.has_instead_of, ("UPDATE", "DELETE", "INSERT"))
         answers = map(_yes, ("UPDATE" in events, "INSERT" in events, *triggers))
-        yield *_of(catalog, name), view_definition(view, catalog), view.check_option, *answers
+        yield *_of(catalog, name), view_definition.view_definition(view, catalog), view.check_option, *answers
 
 
 def _events(catalog: Catalog, key: RelationKey, ordinals: tuple[int] | None = None) -> set[str]:

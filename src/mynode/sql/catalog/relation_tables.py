@@ -23,6 +23,7 @@ from mynode.relation.schema import (
 )
 from mynode.sql.binding.index_expressions import column_names, column_types
 from mynode.sql.binding.privileges import access_of
+from mynode.sql.catalog import view_definition
 from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.definitions import (
     columns_in,
@@ -41,7 +42,6 @@ from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import COLLATIONS, facts_of
 from mynode.sql.catalog.user_types import domain_checks
-from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.sequences import SEQUENCE_STATE
 from mynode.values.arrays import Vector
@@ -161,7 +161,7 @@ def _views(objects: CatalogObjects) -> Iterator[Row]:
             view.schema,
             view.name,
             objects.role_name(view.owner),
-            view_definition(view, objects.catalog),
+            view_definition.view_definition(view, objects.catalog),
         )
 
 
@@ -176,7 +176,10 @@ def _tables(objects: CatalogObjects) -> Iterator[Row]:
 def _materialized_views(objects: CatalogObjects) -> Iterator[Row]:
     for _, table in sorted(objects.catalog.tables.items()):
         if (view := table.as_view) is not None:
-            owner, definition = objects.role_name(table.owner), view_definition(view, objects.catalog)
+            owner, definition = (
+                objects.role_name(table.owner),
+                view_definition.view_definition(view, objects.catalog),
+            )
             yield table.schema, table.name, owner, bool(table.indexes), table.is_populated, definition
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from functools import cache
-from importlib.resources import files
+from pathlib import Path
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -70,7 +70,7 @@ class SystemTable(Frozen):
 @cache
 def system_tables() -> Mapping[str, SystemTable]:
     """All system tables, by their full names."""
-    text = files(__package__).joinpath("postgresql_tables.txt").read_text("utf-8")
+    text = Path(__file__).with_name("postgresql_tables.txt").read_text("utf-8")
     tables = (_table(*match.groups()) for match in _TABLE.finditer(text))
     return {table.full_name: table for table in tables}
 

@@ -6,10 +6,10 @@ is computed on first use. So no search reads all rows, even with many tables.
 
 from __future__ import annotations
 
+import difflib
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
-from difflib import get_close_matches
 from functools import cache
 from operator import itemgetter
 from typing import Final
@@ -98,7 +98,7 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
     if found is None:
         if name.schema not in VIRTUAL_SCHEMAS:
             return None
-        near = get_close_matches(full_name, system_tables(), 1)
+        near = difflib.get_close_matches(full_name, system_tables(), 1)
         hint = f"Perhaps you meant {near[0]}." if near else None
         raise UndefinedTableError(f'relation "{full_name}" does not exist', position=name.position, hint=hint)
     # Joins make most of these columns nullable anyway; copying hundreds of them takes longer than the query.

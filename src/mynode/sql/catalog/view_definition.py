@@ -13,20 +13,18 @@ renamed or added since the view was created.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain, count
-from typing import Final, TypeAlias
+from typing import Final
 
-from mynode.base.frozen import Frozen
-from mynode.base.sql_errors import UndefinedTableError, UndefinedTypeError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key
 from mynode.relation.schema import View
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out
 from mynode.sql.binding.names import use_of, visible_relation
-from mynode.sql.binding.notes import Notes
+from mynode.sql.catalog.bound_views import BoundView, bound_view
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
 from mynode.sql.syntax import ast
@@ -35,39 +33,6 @@ from mynode.sql.syntax.references import named_tables
 _INDENT: Final = 8
 _ITEM_INDENT: Final = 4
 _UNNAMED: Final = "?column?"
-
-
-class BoundView(Frozen):
-    """A view's query, and what it means.
-
-    Attributes:
-        columns: the columns of tables that it names, also through other views: each a table's key and a slot.
-    """
-
-    tree: ast.Query
-    notes: Notes
-    columns: frozenset[tuple[RelationKey, int]]
-
-
-BindView: TypeAlias = Callable[[View, Catalog], BoundView]
-_binders: Final[list[BindView]] = []
-
-
-def use_view_binder(bind: BindView) -> None:
-    """Install the planner's function. The planner cannot be imported here, because it reads the system tables."""
-    _binders[:] = [bind]
-
-
-def bound_view(view: View, catalog: Catalog) -> BoundView | None:
-    """The meaning of a view's query in this catalog.
-
-    None if it has none in this session: older versions stored some names without their schemas. One such view must not
-    make the system tables unreadable.
-    """
-    try:
-        return _binders[0](view, catalog)
-    except (UndefinedTableError, UndefinedTypeError):
-        return None
 
 
 def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> str:

@@ -7,7 +7,7 @@ from typing import TypeAlias, TypeVar
 
 from mynode.sql import plan
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.plan.explain import Estimate, Measure, Measures, Summary, explain
+from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
 
 B = TypeVar("B", bound=Sized)
@@ -19,7 +19,7 @@ def measured(source: Source[B], node: plan.QueryNode) -> Source[B]:
     """Yields the same rows, and records their number and time for the plan node."""
 
     def run(context: ExecutionContext) -> Iterator[B]:
-        measure = context.measures.setdefault(id(node), Measure())
+        measure = context.measures.setdefault(id(node), explain.Measure())
         measure.loops += 1
         stopwatch = context.stopwatch
         batches = source(context)
@@ -35,7 +35,7 @@ def measured(source: Source[B], node: plan.QueryNode) -> Source[B]:
     return run
 
 
-def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, Estimate]) -> Execute:
+def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, explain.Estimate]) -> Execute:
     """Runs the statement to its end, including its writes, and returns the plan with the measurements."""
 
     def run(context: ExecutionContext) -> Execution:
@@ -52,9 +52,9 @@ def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, Estim
         finally:
             transaction.record_reads, transaction.records_searches = recorded_before
         if not isinstance(node.plan, plan.Select):
-            context.measures[id(node.plan)] = Measure(max(0, completion.rows_affected), 1, seconds)
+            context.measures[id(node.plan)] = explain.Measure(max(0, completion.rows_affected), 1, seconds)
         read = f"{_counted(new_keys - keys, 'key')}, {_counted(new_ranges - ranges, 'range')}"
-        yield explain(node, Measures(estimates, context.measures), Summary(read, seconds))
+        yield explain.explain(node, explain.Measures(estimates, context.measures), explain.Summary(read, seconds))
         return Completion("EXPLAIN", completion.rows_affected)
 
     return run

@@ -28,16 +28,18 @@ from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.late import inverted, partitions, routines
 from mynode.sql.execution import (
+    access_changes,
     alter_table,
     changes,
+    frames,
     grouping,
     index_expressions,
     operators,
     schema_changes,
     set_operations,
     subqueries,
+    windows,
 )
-from mynode.sql.execution.access_changes import change_access
 from mynode.sql.execution.analyze import B, Source, analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import (
@@ -51,7 +53,6 @@ from mynode.sql.execution.context import (
     typed_if_deep,
 )
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
-from mynode.sql.execution.frames import BoundStep, FrameStep, OrderedValue
 from mynode.sql.execution.function_rows import function_rows
 from mynode.sql.execution.insert_or import insert_or
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, lookup_joined
@@ -62,13 +63,12 @@ from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.vectors.choice import chosen_parts, if_large
-from mynode.sql.execution.windows import WindowStep, windowed
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
 from mynode.sql.optimizer.costs import estimates_of
-from mynode.sql.plan.explain import Measures, explain
+from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Case,
@@ -198,7 +198,7 @@ class Builder:
             case plan.SetConstraints():
                 return schema_changes.set_constraints(node)
             case plan.ChangeAccess(statement):
-                return change_access(statement)
+                return access_changes.change_access(statement)
             case plan.Notify(channel, payload):
                 return operators.notifying(channel, payload)
             case plan.Compiled(execute):
@@ -220,7 +220,7 @@ class Builder:
                 self._measures = True
                 return analyzed(self.statement(node.plan), node, estimates_of(node))
             case plan.Explain():
-                lines = explain(node, Measures(estimates_of(node)))
+                lines = explain.explain(node, explain.Measures(estimates_of(node)))
                 return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
         assert_never(node)
 
@@ -653,7 +653,7 @@ class Builder:
         columns, window = node.input.columns, node.calls[0].window
         partition_of = Compiler(columns).keys(window.partition)
         peers_of = Compiler(columns).keys([key.value for key in window.order])
-        return windowed(
+        return windows.windowed(
             self.query(node.input), partition_of, peers_of, [_window_step(call, columns) for call in node.calls]
         )
 
@@ -669,7 +669,7 @@ def _groups_without_rows(node: plan.Aggregation) -> list[Row]:
     ]
 
 
-def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> WindowStep:
+def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> windows.WindowStep:
     def values(*values: Expression) -> RowsFunction:
         return Compiler(columns).rows(None, values)
 
@@ -682,13 +682,15 @@ def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> WindowStep:
         arguments = [values(*counted)]
     frame, order = call.frame, call.window.order
     start, end = (
-        BoundStep(bound.edge, None if bound.offset is None else values(bound.offset))
+        frames.BoundStep(bound.edge, None if bound.offset is None else values(bound.offset))
         for bound in (frame.start, frame.end)
     )
     ordered = None
     if frame.mode is FrameMode.RANGE and (start.offset or end.offset):
-        ordered = OrderedValue(values(order[0].value), order[0].descending, RANGE_OFFSETS[order[0].value.type])
-    return WindowStep(call.function, arguments, FrameStep(frame.mode, start, end, frame.exclusion, ordered))
+        ordered = frames.OrderedValue(values(order[0].value), order[0].descending, RANGE_OFFSETS[order[0].value.type])
+    return windows.WindowStep(
+        call.function, arguments, frames.FrameStep(frame.mode, start, end, frame.exclusion, ordered)
+    )
 
 
 def _sort_passes(keys: Sequence[SortKey], columns: Sequence[PlanColumn]) -> list[SortPass]:

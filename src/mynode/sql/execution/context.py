@@ -26,18 +26,19 @@ from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, DATABASES, DATABAS
 from mynode.relation.references import IS_REPLICA
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import check_may_be_replica
-from mynode.sql.catalog.facts import CatalogFacts
+from mynode.sql.catalog import facts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.deferral import Deferral
 from mynode.sql.execution.work_memory import allowance
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.system import SessionSettings, settings_of
-from mynode.sql.plan.explain import Measure
+from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 if TYPE_CHECKING:
+    from mynode.sql.catalog.facts import CatalogFacts
     from mynode.sql.routines.activation import Running
 
 
@@ -173,7 +174,7 @@ class ExecutionContext(Struct):
     numbers: Numbers = field(default_factory=lambda: Numbers(NumberPool()))
     kept: dict[object, Any] = field(default_factory=dict)
     held: list[list[Row] | dict[Any, list[Row]] | Closable] = field(default_factory=list)
-    measures: dict[int, Measure] = field(default_factory=dict)
+    measures: dict[int, explain.Measure] = field(default_factory=dict)
     stopwatch: Callable[[], float] = perf_counter
     settings: SessionSettings | None = None
     deferral: Deferral | None = None
@@ -238,11 +239,11 @@ class ExecutionContext(Struct):
 
     def facts(self) -> CatalogFacts:
         """Facts about single objects in the catalog."""
-        return CatalogFacts(self.objects(), self.transaction)
+        return facts.CatalogFacts(self.objects(), self.transaction)
 
     def unrecorded_facts(self) -> CatalogFacts:
         """Like `facts`, but nothing enters the read set. The caller must read the record of what it finds."""
-        return CatalogFacts(objects_of(self.unrecorded_catalog()), self.transaction)
+        return facts.CatalogFacts(objects_of(self.unrecorded_catalog()), self.transaction)
 
     def before_statement(self) -> ExecutionContext:
         """This context without the writes of the statement, if `before` is set."""

@@ -19,7 +19,7 @@ from mynode.sql.execution.changes import merged_twice
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
-from mynode.sql.plan.explain import Measure
+from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 
@@ -107,7 +107,7 @@ def _finished(step: Step, context: ExecutionContext) -> tuple[KeptBatches, Compl
             returned.add(next(execution))
         except StopIteration as ended:
             completion: Completion = ended.value
-            context.measures[node] = Measure(completion.rows_affected, 1, context.stopwatch() - started_s)
+            context.measures[node] = explain.Measure(completion.rows_affected, 1, context.stopwatch() - started_s)
             return returned, completion
 
 

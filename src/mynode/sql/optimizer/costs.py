@@ -16,7 +16,7 @@ from mynode.relation.paths import AccessPath
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.rewriting import change_top
-from mynode.sql.plan.explain import Estimate
+from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Constant, Expression
 from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
@@ -126,14 +126,16 @@ def matching_cost(left_rows: float, right_rows: float, *, hashed: bool) -> float
     return left_rows * PROBED + right_rows * HASHED if hashed else left_rows * right_rows * PAIRED
 
 
-def estimates_of(statement: plan.Explain) -> dict[int, Estimate]:
+def estimates_of(statement: plan.Explain) -> dict[int, explain.Estimate]:
     """The estimates that EXPLAIN shows, by the `id()` of each query node."""
-    found: dict[int, Estimate] = {}
+    found: dict[int, explain.Estimate] = {}
 
     def note(top: plan.QueryNode) -> plan.QueryNode:
         for node in nodes(top):
             total = cost_of(node)
-            found[id(node)] = Estimate.of(_cost_of_first_row(node, total), total, estimated_rows(node), node.columns)
+            found[id(node)] = explain.Estimate.of(
+                _cost_of_first_row(node, total), total, estimated_rows(node), node.columns
+            )
         return top
 
     if not statement.options.without_costs:

@@ -27,6 +27,7 @@ from mynode.mvcc.locks import ROW_EXCLUSIVE
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
+from mynode.sql.binding import partial_assignments
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.domains import with_attribute_rules
@@ -34,7 +35,6 @@ from mynode.sql.binding.late import policies, routines, writable_views
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.partial_assignments import PartBinder
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
@@ -377,7 +377,7 @@ class ChangePlanner:
         name, value = assignment.column, assignment.value
         if isinstance(value, ast.Default):
             raise FeatureNotSupportedError("cannot set a part of a value to DEFAULT", position=name.position)
-        parts = PartBinder(binder, TypedCalls(self._parameters), name)
+        parts = partial_assignments.PartBinder(binder, TypedCalls(self._parameters), name)
         new = partial(binder.assigned, value, column_name=name.name)
         return with_attribute_rules(parts.changed(before, column.type, assignment.subscripts, new))
 

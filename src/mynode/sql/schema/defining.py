@@ -20,7 +20,6 @@ from typing import Final
 from mynode.base.sql_errors import InvalidNameError, UndefinedTableError
 from mynode.relation.names import RelationKey, real_schema, relation_key, search_path
 from mynode.relation.schema import Column
-from mynode.sql.binding.definition_text import relation_argument
 from mynode.sql.binding.dependencies import Kind, Name
 from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import current_catalog, full_type_name, schema_of_type
@@ -35,6 +34,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted, string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.sql.syntax.references import relation_argument
 from mynode.values.text import format_text
 from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value, is_user_defined
 

@@ -24,14 +24,10 @@ from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_changes import check_repeatable, with_changes
-from mynode.sql.schema import like
-from mynode.sql.schema.alter_relation import alter_relation, as_alter_relation
-from mynode.sql.schema.alter_table import plan_alter_table
+from mynode.sql.schema import alter_relation, alter_table, comments, like, schemas, types
 from mynode.sql.schema.analyze import plan_analyze
-from mynode.sql.schema.comments import plan_comment
 from mynode.sql.schema.foreign_keys import foreign_keys
 from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
-from mynode.sql.schema.schemas import create_schema, drop_schema, rename_schema
 from mynode.sql.schema.sequences import (
     alter_sequence,
     create_sequence,
@@ -42,7 +38,6 @@ from mynode.sql.schema.sequences import (
 )
 from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
 from mynode.sql.schema.truncate import plan_truncate
-from mynode.sql.schema.types import alter_type, create_type, drop_type
 from mynode.sql.schema.views import create_view, drop_view, still_needed, views_to_drop
 from mynode.sql.syntax import ast
 
@@ -118,12 +113,12 @@ class Planner:
                 return self._create_table_as(statement)
             case ast.AlterTable(name, _, [ast.RenameTable() | ast.SetSchema() as move]) if self._tables.sequence(name):
                 return alter_sequence(ast.AlterSequence(name, False, move, statement.position), self._tables)
-            case ast.AlterTable() if same := as_alter_relation(statement, self._tables):
-                return replace(alter_relation(same, self._tables), tag="ALTER TABLE")
+            case ast.AlterTable() if same := alter_relation.as_alter_relation(statement, self._tables):
+                return replace(alter_relation.alter_relation(same, self._tables), tag="ALTER TABLE")
             case ast.AlterRelation():
-                return alter_relation(statement, self._tables)
+                return alter_relation.alter_relation(statement, self._tables)
             case ast.AlterTable():
-                return plan_alter_table(statement, self._tables, self._ids)
+                return alter_table.plan_alter_table(statement, self._tables, self._ids)
             case ast.Truncate():
                 return plan_truncate(statement, self._tables)
             case ast.DropTable():
@@ -137,13 +132,13 @@ class Planner:
             case ast.DropIndex():
                 return plan_drop_index(statement, self._tables)
             case ast.CommentOn():
-                return plan_comment(statement, self._tables)
+                return comments.plan_comment(statement, self._tables)
             case ast.CreateEnum() | ast.CreateComposite() | ast.CreateDomain():
-                return create_type(statement, self._tables)
+                return types.create_type(statement, self._tables)
             case ast.AlterType():
-                return alter_type(statement, self._tables)
+                return types.alter_type(statement, self._tables)
             case ast.DropType():
-                return drop_type(statement, self._tables)
+                return types.drop_type(statement, self._tables)
             case ast.CreateSequence():
                 return create_sequence(statement, self._tables)
             case ast.AlterSequence():
@@ -151,11 +146,11 @@ class Planner:
             case ast.DropSequence():
                 return drop_sequence(statement, self._tables)
             case ast.CreateSchema():
-                return create_schema(statement, self._tables)
+                return schemas.create_schema(statement, self._tables)
             case ast.RenameSchema():
-                return rename_schema(statement, self._tables)
+                return schemas.rename_schema(statement, self._tables)
             case ast.DropSchema():
-                return drop_schema(statement, self._tables)
+                return schemas.drop_schema(statement, self._tables)
         assert_never(statement)
 
     def _data_plan(self, statement: ast.DataStatement) -> plan.DataPlan:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from enum import Enum
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.sql.syntax import ast
 
@@ -21,6 +21,17 @@ class Nesting(Enum):
 
 
 NamedTables: TypeAlias = Iterator[tuple[ast.NamedTable, Nesting]]
+_OF_RELATIONS: Final = frozenset(
+    (
+        "currval",
+        "nextval",
+        "setval",
+        "pg_indexes_size",
+        "pg_relation_size",
+        "pg_table_size",
+        "pg_total_relation_size",
+    )
+)
 
 
 def named_tables(query: ast.Query | ast.QueryBody | ast.Change, nesting: Nesting = Nesting.PLAIN) -> NamedTables:
@@ -79,3 +90,8 @@ def _in_joins(node: ast.JoinedTables, nesting: Nesting, common: frozenset[str]) 
         yield from _below(table, outer if is_outer else nesting, common)
     for join in node.joins:
         yield from _below(join.on, nesting, common)
+
+
+def relation_argument(call: ast.FunctionCall) -> ast.Expression | None:
+    """The argument that is a `regclass`, as in `nextval('counter')`, if the function has one."""
+    return call.arguments[0] if call.name in _OF_RELATIONS and call.arguments else None

@@ -12,7 +12,7 @@ from mynode.relation.schema import Table, View
 from mynode.sql.binding.aggregate_calls import names_aggregate
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.catalog.view_definition import bound_view
+from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.planning.stored_selects import binding
 from mynode.sql.syntax import ast

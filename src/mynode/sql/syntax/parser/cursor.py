@@ -11,10 +11,10 @@ the statement should end. So the error at `c` has the hint: Expected ",", FROM, 
 
 from __future__ import annotations
 
+import difflib
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from difflib import get_close_matches
 from typing import Final, Protocol
 
 from mynode.base.limits import MAX_NESTING, MAX_PARAMETERS
@@ -287,7 +287,7 @@ class Cursor:
             word = _word(token)
             is_type = token is self._previous and word in TYPE_NAMES
             if token.symbol == IDENTIFIER and len(word) >= _SHORTEST_TYPO and not is_type:
-                for match in get_close_matches(word, keywords, n=1, cutoff=_LIKENESS):
+                for match in difflib.get_close_matches(word, keywords, n=1, cutoff=_LIKENESS):
                     return match
         return None
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import types
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.databases import parse_create_database, parse_drop_database
 from mynode.sql.syntax.parser.indexes import parse_create_index
@@ -14,7 +15,6 @@ from mynode.sql.syntax.parser.roles import ROLE_WORDS, parse_create_role, parse_
 from mynode.sql.syntax.parser.schemas import parse_create_schema, parse_drop_schema
 from mynode.sql.syntax.parser.sequences import parse_create_sequence, parse_drop_sequence
 from mynode.sql.syntax.parser.tables import in_temporary_schema, parse_create_table
-from mynode.sql.syntax.parser.types import parse_create_domain, parse_create_type, parse_drop_type
 from mynode.sql.syntax.parser.views import parse_create_view
 
 # --- CREATE ---------------------------------------------------------------------------------------------------------
@@ -30,9 +30,9 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.token.value == "sequence":
         return parse_create_sequence(cursor, position)
     if cursor.token.value == "type":
-        return parse_create_type(cursor, position)
+        return types.parse_create_type(cursor, position)
     if cursor.token.value == "domain":
-        return parse_create_domain(cursor, position)
+        return types.parse_create_domain(cursor, position)
     if cursor.token.value in ROLE_WORDS:
         return parse_create_role(cursor, position)
     if cursor.token.value in ("global", "local", "temp", "temporary"):
@@ -94,7 +94,7 @@ def parse_drop(cursor: Cursor) -> ast.SchemaChange | ast.DropDatabase | ast.Drop
     if cursor.token.value == "sequence":
         return parse_drop_sequence(cursor, position)
     if cursor.token.value in ("type", "domain"):
-        return parse_drop_type(cursor, position)
+        return types.parse_drop_type(cursor, position)
     if cursor.token.value in ROLE_WORDS:
         return parse_drop_role(cursor, position)
     if cursor.token.value == "owned":

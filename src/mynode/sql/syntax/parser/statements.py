@@ -8,8 +8,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser.alter import parse_alter
-from mynode.sql.syntax.parser.copying import parse_copy
+from mynode.sql.syntax.parser import alter, copying, merge
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.cursors import parse_close, parse_declare, parse_fetch
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
@@ -19,7 +18,6 @@ from mynode.sql.syntax.parser.explain_options import parse_explain_options
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
 from mynode.sql.syntax.parser.maintenance import parse_comment, parse_maintenance, parse_reindex
-from mynode.sql.syntax.parser.merge import parse_merge
 from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
@@ -104,7 +102,7 @@ def _parse_with(cursor: Cursor) -> ast.DataStatement:
     parse_change = _CHANGES.get(cursor.symbol)
     common_tables = tuple(table for table in tables if isinstance(table, ast.CommonTable))
     if cursor.token.value == "merge" and len(common_tables) == len(tables):
-        return replace(parse_merge(cursor, common_tables), position=position)
+        return replace(merge.parse_merge(cursor, common_tables), position=position)
     if len(common_tables) < len(tables):
         return ast.WithChanges(tables, (parse_change or parse_query)(cursor), position)
     if parse_change is None:
@@ -135,6 +133,14 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
     if options.trace:
         return ast.ExplainTrace(cursor.text_since(start), position)
     return ast.Explain(statement, options, position)
+
+
+def _parse_merge(cursor: Cursor) -> ast.DataStatement:
+    return merge.parse_merge(cursor)  # A table that named this function would load its module.
+
+
+def _parse_alter(cursor: Cursor) -> _Explained:
+    return alter.parse_alter(cursor)  # See `_parse_merge`.
 
 
 def _first_word(cursor: Cursor) -> str:
@@ -201,7 +207,7 @@ _DATA_STATEMENTS: Final[dict[str, Callable[[Cursor], ast.DataStatement]]] = {
     "WITH": _parse_with,
     "(": parse_query,
     "TABLE": parse_query,
-    "MERGE": parse_merge,
+    "MERGE": _parse_merge,
     **_CHANGES,
 }
 _Explained: TypeAlias = (
@@ -216,7 +222,7 @@ _Explained: TypeAlias = (
 _EXPLAINABLE: Final[dict[str, Callable[[Cursor], _Explained]]] = {
     **_DATA_STATEMENTS,
     "CREATE": parse_create,
-    "ALTER": parse_alter,
+    "ALTER": _parse_alter,
     "DROP": parse_drop,
     "TRUNCATE": parse_truncate,
 }
@@ -248,7 +254,7 @@ _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "discard": parse_discard,
     "fetch": parse_fetch,
     "move": parse_fetch,
-    "copy": lambda cursor: parse_copy(cursor, _parse_data_statement),
+    "copy": lambda cursor: copying.parse_copy(cursor, _parse_data_statement),
     "listen": parse_listen,
     "unlisten": parse_unlisten,
     "notify": parse_notify,

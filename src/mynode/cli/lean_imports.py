@@ -1,0 +1,51 @@
+"""The modules that a node's process leaves out of its memory until it needs them.
+
+A module of `POSTPONED` stays unloaded only while its importers write `import package.module` or `from package import
+module`, and use its names inside functions. Otherwise it is loaded at the start, which a test notices. Raft and the
+storage are never listed, because they cannot answer a `LoadError` with a failed request.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from importlib import import_module
+from typing import Final
+
+from mynode.base.process.loaders import borrowed, hidden, postponed, without_docstrings
+
+_UNUSED: Final = ("pydantic", "rich", "bz2", "lzma")
+"""betterproto2, structlog and shutil import these if they can."""
+_WORDY: Final = ("mynode", "trio", "trio_util", "sortedcontainers", "attr", "structlog", "asyncio", "grpclib", "h2")
+"""Their docstrings take two megabytes, and a node reads none."""
+_FOR_A_VERSION: Final = (
+    "importlib.metadata",
+    "email",
+    "zipfile",
+    "csv",
+    "quopri",
+    "importlib.abc",
+    "importlib.resources",
+)
+"""betterproto2 needs these, more than a megabyte, only to read its own version while it is imported."""
+_OF_LIBRARIES: Final = """
+    calendar difflib h11 idna locale shutil sqlparse.cli sqlparse.engine sqlparse.filters sqlparse.formatter
+    structlog.stdlib structlog.threadlocal tempfile"""
+_OWN: Final = """
+    postgres.copying session.index_build sql.binding.definition_text sql.binding.ordered_sets
+    sql.binding.partial_assignments sql.catalog.facts sql.catalog.view_definition sql.execution.access_changes
+    sql.execution.frames sql.execution.subqueries sql.execution.windows sql.plan.explain sql.schema.alter_relation
+    sql.schema.alter_table sql.schema.comments sql.schema.schemas sql.schema.types sql.syntax.parser.alter
+    sql.syntax.parser.copying sql.syntax.parser.merge sql.syntax.parser.types values.json_paths"""
+POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
+"""These come with `mynode.base.errors`, before the command line is read."""
+POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))
+
+
+@contextmanager
+def lean_imports() -> Iterator[None]:
+    """The block in which a process imports a node's code."""
+    with hidden(*_UNUSED), without_docstrings(*_WORDY), postponed(*POSTPONED):
+        with borrowed(*_FOR_A_VERSION):  # This comes first, so that the other imports use the freed memory.
+            import_module("mynode.rpc.generated.mynode.v1")
+        yield

@@ -1,0 +1,63 @@
+"""Modules that are postponed, borrowed, or loaded without their docstrings."""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+
+import pytest
+
+from mynode.base.errors import LoadError
+from mynode.base.process.loaders import borrowed, postponed, without_docstrings
+
+
+@pytest.fixture
+def write(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    yield lambda name, source: (tmp_path / f"{name}.py").write_text(source)
+    for path in tmp_path.glob("*.py"):
+        sys.modules.pop(path.stem, None)
+
+
+def test_a_postponed_module_runs_at_its_first_use_and_again_after_a_failure(write):
+    write("sample_runs", "count = 0")
+    write("sample", "import sample_runs as r\nr.count += 1\nif r.count == 1: raise OSError('no files')\nanswer = 42")
+    with postponed("sample"):
+        module = import_module("sample")
+    runs = import_module("sample_runs")
+    assert (import_module("sample"), runs.count) == (module, 0)
+    with pytest.raises(LoadError, match="sample: no files"):
+        _ = module.answer
+    assert (module.answer, module.answer, runs.count) == (42, 42, 2)
+    assert type(module) is type(sys)
+    assert not hasattr(module, "question")
+
+
+def test_a_borrowed_module_is_emptied_and_can_be_imported_again(write):
+    write("sample", "answer = 42")
+    with borrowed("sample", "sys"):
+        first = import_module("sample")
+    assert not vars(first)
+    assert import_module("sample").answer == 42
+
+
+def test_only_docstrings_are_stripped(write):
+    write(
+        "sample",
+        '''"""A module."""
+class Shape:
+    """A class."""
+    def area(self):
+        """A method."""
+        return ["kept" for _ in range(1)], (lambda: "also")()
+def plain():
+    return "a text"
+def echo():
+    """The same."""
+    return "The same."
+''',
+    )
+    with without_docstrings("sample"):
+        module = import_module("sample")
+    assert not any((module.__doc__, module.Shape.__doc__, module.Shape.area.__doc__))
+    assert (module.Shape().area(), module.plain(), module.echo()) == ((["kept"], "also"), "a text", "The same.")
