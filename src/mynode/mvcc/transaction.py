@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence, Set
 from typing import Any, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.sql_errors import ReadOnlyTransactionError
 from mynode.mvcc.chunks import WriteChunk, is_ascending, merged
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, table_of
@@ -118,6 +119,11 @@ class Transaction:
         statement = self._like(self.writes)
         statement.notes.busy, statement._reads.is_exact = busy, not self.records_searches
         return statement
+
+    def check_writable(self, command: str) -> None:
+        """Raises `ReadOnlyTransactionError` if it records no reads, because then it cannot be committed."""
+        if not self.record_reads:
+            raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
 
     def for_search(self) -> Transaction:
         """The transaction through which a query looks for rows. Every other read is validated at every level."""

@@ -10,7 +10,6 @@ from mynode.base.sql_errors import (
     DuplicateObjectError,
     FeatureNotSupportedError,
     InsufficientPrivilegeError,
-    ReadOnlyTransactionError,
     UndefinedObjectError,
 )
 from mynode.relation.catalog import FIRST_OID, new_id, put_additions
@@ -37,8 +36,7 @@ def plan_statement(text: str) -> plan.Compiled:
     statement = syntax.parse_statement_text(text)
 
     def run(context: ExecutionContext) -> Completion:
-        if not context.transaction.record_reads:
-            raise ReadOnlyTransactionError(f"cannot execute {statement.tag} in a read-only transaction")
+        context.transaction.check_writable(statement.tag)
         definition = _Definition(statement, context)
         definition.run()
         return Completion(statement.tag, -1, notices=tuple(definition.tables.notices))

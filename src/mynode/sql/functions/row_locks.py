@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from mynode.base.sql_errors import LockNotAvailableError, ReadOnlyTransactionError
+from mynode.base.sql_errors import LockNotAvailableError
 from mynode.mvcc.locks import NOWAIT, ROW_MODES
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.functions.function import Function
@@ -26,8 +26,7 @@ def _is_free(context: _Context, key: bytes) -> bool:
 def _lock(context: _Context, key: bytes, table: str, clause: str) -> bool:
     transaction = context.transaction
     mode = clause.removesuffix(" NOWAIT").removesuffix(" SKIP LOCKED")
-    if not transaction.record_reads:
-        raise ReadOnlyTransactionError(f"cannot execute SELECT FOR {mode} in a read-only transaction")
+    transaction.check_writable(f"SELECT FOR {mode}")
     if mode != clause and key in transaction.notes.busy:
         raise LockNotAvailableError(f'could not obtain lock on row in relation "{table}"')
     transaction.notes.ask(key, ROW_MODES[mode] | (0 if mode == clause else NOWAIT))

@@ -10,7 +10,6 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
     NumericOutOfRangeError,
     PrerequisiteStateError,
-    ReadOnlyTransactionError,
     SqlError,
     WrongObjectTypeError,
 )
@@ -55,7 +54,7 @@ def next_number(column: Column) -> Function:
 
 
 def _next_value(context: _Context, of: int | str) -> int:
-    _refuse_read_only(context, "nextval")
+    context.transaction.check_writable("nextval()")
     return context.numbers.next(_found(context, of, "USAGE, UPDATE"), context.writer or context.transaction)
 
 
@@ -78,7 +77,7 @@ def _last_value(context: _Context) -> int:
 
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:
     """The next number is the one after `value`, or `value` itself if not `is_called`."""
-    _refuse_read_only(context, "setval")
+    context.transaction.check_writable("setval()")
     sequence, transaction = _found(context, of, "UPDATE"), context.writer or context.transaction
     if not sequence.minimum <= value <= sequence.maximum:
         bounds = f"({sequence.minimum}..{sequence.maximum})"
@@ -107,11 +106,6 @@ def continued(context: _Context, altered: Sequence) -> Sequence:
         bound = f"less than MINVALUE ({altered.minimum})" if is_low else f"greater than MAXVALUE ({altered.maximum})"
         raise InvalidParameterValueError(f"RESTART value ({state.last_value}) cannot be {bound}")
     return altered if is_kept else restarted(transaction, altered, state.last_value, is_called=state.is_called)
-
-
-def _refuse_read_only(context: _Context, function: str) -> None:
-    if not context.transaction.record_reads:
-        raise ReadOnlyTransactionError(f"cannot execute {function}() in a read-only transaction")
 
 
 def _found(context: _Context, of: int | str, privileges: str = "USAGE, SELECT") -> Sequence:

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import InvalidSchemaNameError, ReadOnlyTransactionError
+from mynode.base.sql_errors import InvalidSchemaNameError
 from mynode.relation.catalog import current_table, put_table
 from mynode.relation.extensions import Additions
 from mynode.relation.index_build import create_index, drop_index
@@ -44,8 +44,7 @@ def plan_reindex(statement: ast.Reindex, tables: TableNames) -> plan.Compiled:
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
-        if not transaction.record_reads:
-            raise ReadOnlyTransactionError("cannot execute REINDEX in a read-only transaction")
+        transaction.check_writable("REINDEX")
         if work and not context.numbers.all_upgraded():
             return Completion("REINDEX", -1, notices=(_NOT_YET,))
 

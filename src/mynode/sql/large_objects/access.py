@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Set
 from dataclasses import replace
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, ReadOnlyTransactionError
+from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.mvcc.history import HistoricView
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -34,8 +34,7 @@ def catalog_of(context: ExecutionContext) -> Catalog:
 def writer_of(context: ExecutionContext, command: str) -> Transaction:
     """Like `transaction_of`. Raises `ReadOnlyTransactionError`."""
     transaction = transaction_of(context)
-    if not transaction.record_reads:
-        raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
+    transaction.check_writable(command)
     return transaction
 
 

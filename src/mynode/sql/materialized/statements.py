@@ -8,7 +8,6 @@ from typing import assert_never
 from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,
-    ReadOnlyTransactionError,
     UndefinedTableError,
     WrongObjectTypeError,
 )
@@ -35,8 +34,7 @@ def plan_statement(text: str) -> plan.Compiled:
     statement, tag = syntax.parse_statement_text(text), syntax.command_of(text)
 
     def run(context: ExecutionContext) -> Execution:
-        if not context.transaction.record_reads:
-            raise ReadOnlyTransactionError(f"cannot execute {tag} in a read-only transaction")
+        context.transaction.check_writable(tag)
         tables, completion = TableNames(context.unrecorded_catalog()), Completion(tag, -1)
         match statement:
             case syntax.Create():

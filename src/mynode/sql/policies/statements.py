@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from mynode.base.sql_errors import DuplicateObjectError, ReadOnlyTransactionError, SqlSyntaxError, UndefinedObjectError
+from mynode.base.sql_errors import DuplicateObjectError, SqlSyntaxError, UndefinedObjectError
 from mynode.relation.catalog import current_table, new_id, put_table, read_catalog
 from mynode.relation.roles import EVERYBODY, OWNERSHIP
 from mynode.relation.schema import Policy, Table, View
@@ -43,8 +43,7 @@ def plan_statement(text: str) -> plan.Compiled:
 
     def run(context: ExecutionContext) -> Completion:
         transaction, tables = context.transaction, TableNames(context.unrecorded_catalog())
-        if not transaction.record_reads:
-            raise ReadOnlyTransactionError(f"cannot execute {tag} in a read-only transaction")
+        transaction.check_writable(tag)
         found = tables.look_up(table_name)
         old = next((each for each in found.policies if each.name == name), None) if found else None
         if if_exists and old is None:

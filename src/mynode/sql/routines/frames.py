@@ -24,7 +24,6 @@ from mynode.base.sql_errors import (
     CardinalityError,
     FeatureNotSupportedError,
     ProgramLimitExceededError,
-    ReadOnlyTransactionError,
     SqlError,
     SqlSyntaxError,
     UndefinedColumnError,
@@ -313,8 +312,7 @@ class Frame:
             return
         if not self.may_write:
             raise FeatureNotSupportedError(f"{_command(sql)} is not allowed in a non-volatile function")
-        if not self.context.transaction.record_reads:
-            raise ReadOnlyTransactionError(f"cannot execute {_command(sql)} in a read-only transaction")
+        self.context.transaction.check_writable(_command(sql))
         for table in self.activation.altering:
             if table.id in prepared.table_ids:
                 raise in_use(table)

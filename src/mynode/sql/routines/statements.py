@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import islice
 
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import FeatureNotSupportedError, ReadOnlyTransactionError, SqlError
+from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.relation.catalog import read_catalog
 from mynode.relation.roles import USAGE
 from mynode.relation.routines import Routine
@@ -49,8 +49,7 @@ def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) ->
         return _do(statement)
 
     def define(context: ExecutionContext) -> Completion:
-        if not context.transaction.record_reads:
-            raise ReadOnlyTransactionError("cannot change a routine or a trigger in a read-only transaction")
+        context.transaction.check_writable("a change of a routine or a trigger")
         names = TableNames(context.unrecorded_catalog())
         try:
             if isinstance(statement, syntax.TriggerChange):
