@@ -138,6 +138,7 @@ class Descriptor(Frozen):
             even at READ COMMITTED.
     """
 
+    number: int
     oid: int
     snapshot: Transaction | None
     offset: int = 0
@@ -151,7 +152,7 @@ def lo_open(context: ExecutionContext, oid: int, mode: int) -> int:
     store, _ = permitted(context, transaction.for_search(), oid, OF_LARGE_OBJECTS if mode & _WRITE else SELECT)
     snapshot = None if mode & _WRITE else _snapshot(transaction, *store.range_of(oid))
     number = next(each for each in count() if each not in _state(context).descriptors)
-    _keep(context, number, Descriptor(oid, snapshot))
+    _keep(context, Descriptor(number, oid, snapshot))
     return number
 
 
@@ -174,15 +175,15 @@ def loread(context: ExecutionContext, number: int, length: int) -> bytes:
     """Read, and move on."""
     descriptor = _descriptor(context, number)
     data = _read(*_source(context, descriptor), descriptor.oid, descriptor.offset, length)
-    _keep(context, number, replace(descriptor, offset=descriptor.offset + len(data)))
+    _keep(context, replace(descriptor, offset=descriptor.offset + len(data)))
     return data
 
 
 def lowrite(context: ExecutionContext, number: int, data: bytes) -> int:
     """Write, and move on."""
     descriptor = _descriptor(context, number)
-    _write(*_target(context, number, "lowrite()"), descriptor.oid, descriptor.offset, data)
-    _keep(context, number, replace(descriptor, offset=descriptor.offset + len(data)))
+    _write(*_target(context, descriptor, "lowrite()"), descriptor.oid, descriptor.offset, data)
+    _keep(context, replace(descriptor, offset=descriptor.offset + len(data)))
     return len(data)
 
 
@@ -196,7 +197,7 @@ def lo_lseek64(context: ExecutionContext, number: int, offset: int, whence: int)
         offset += descriptor.offset
     elif whence != _SEEK_SET:
         raise InvalidParameterValueError(f"invalid whence setting: {whence}")
-    _keep(context, number, replace(descriptor, offset=_checked_offset(offset)))
+    _keep(context, replace(descriptor, offset=_checked_offset(offset)))
     return offset
 
 
@@ -217,8 +218,9 @@ def lo_tell(context: ExecutionContext, number: int) -> int:
 
 def lo_truncate64(context: ExecutionContext, number: int, length: int) -> int:
     """Set the object's length."""
-    store, transaction = _target(context, number, "lo_truncate()")
-    store.truncate(transaction, _descriptor(context, number).oid, _checked_offset(length, "truncation"))
+    descriptor = _descriptor(context, number)
+    store, transaction = _target(context, descriptor, "lo_truncate()")
+    store.truncate(transaction, descriptor.oid, _checked_offset(length, "truncation"))
     return 0
 
 
@@ -246,9 +248,9 @@ def _descriptor(context: ExecutionContext, number: int) -> Descriptor:
     return descriptors[number]
 
 
-def _keep(context: ExecutionContext, number: int, descriptor: Descriptor) -> None:
+def _keep(context: ExecutionContext, descriptor: Descriptor) -> None:
     state = _state(context)
-    state.descriptors = {**state.descriptors, number: descriptor}
+    state.descriptors = {**state.descriptors, descriptor.number: descriptor}
 
 
 def _source(context: ExecutionContext, descriptor: Descriptor) -> tuple[Store, Transaction]:
@@ -257,10 +259,9 @@ def _source(context: ExecutionContext, descriptor: Descriptor) -> tuple[Store, T
     return store, descriptor.snapshot or search
 
 
-def _target(context: ExecutionContext, number: int, command: str) -> tuple[Store, Transaction]:
+def _target(context: ExecutionContext, descriptor: Descriptor, command: str) -> tuple[Store, Transaction]:
     """Privileges were checked by `lo_open`. The object is read again, so that nobody deletes it before COMMIT."""
-    descriptor = _descriptor(context, number)
     if descriptor.snapshot is not None:
-        raise PrerequisiteStateError(f"large object descriptor {number} was not opened for writing")
+        raise PrerequisiteStateError(f"large object descriptor {descriptor.number} was not opened for writing")
     transaction = writer_of(context, command)
     return permitted(context, transaction, descriptor.oid, "")[0], transaction
