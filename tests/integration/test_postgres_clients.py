@@ -108,6 +108,30 @@ async def test_errors_name_the_objects_that_they_are_about(url: str) -> None:
     assert await in_thread(work) == cases
 
 
+async def test_the_notices_of_deferred_triggers_reach_the_client(url: str) -> None:
+    schema = """CREATE TABLE t (n integer);
+        CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN RAISE NOTICE ''%'', NEW.n; PERFORM 1 / NEW.n; RETURN NULL; END';
+        CREATE CONSTRAINT TRIGGER c AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()"""
+
+    def work() -> None:
+        with psycopg.connect(url, autocommit=True) as connection:
+            connection.execute(schema)
+            told = []
+            connection.add_notice_handler(lambda notice: told.append(notice.message_primary))
+            connection.execute("INSERT INTO t VALUES (1)")
+            connection.execute("INSERT INTO t VALUES (2); INSERT INTO t VALUES (3)")
+            connection.execute("BEGIN; INSERT INTO t VALUES (4)")
+            assert told == ["1", "2", "3"]
+            connection.execute("COMMIT")
+            connection.execute("BEGIN; INSERT INTO t VALUES (5); SET CONSTRAINTS c IMMEDIATE; ROLLBACK")
+            with pytest.raises(psycopg.errors.DivisionByZero):
+                connection.execute("BEGIN; INSERT INTO t VALUES (0); COMMIT")
+            assert told == ["1", "2", "3", "4", "5", "0"]
+
+    await in_thread(work)
+
+
 async def test_notices_come_before_the_answer(url: str) -> None:
     def work() -> list[tuple[str | None, ...]]:
         found: list[tuple[str | None, ...]] = []

@@ -299,12 +299,14 @@ class PostgresConnection:
                 await self._run(text, is_last=number == len(statements))
             except StatementFailed as failed:
                 raise failed.moved(offset) from None
-        await self._session.end_implicit(commits=True)
+        for notice in await self._session.end_implicit(commits=True):
+            self._exchange.replies += replies.notice(notice)
         self._ready()
 
     async def _call(self, request: FunctionCall) -> None:
         self._exchange.replies += await function_calls.call(request, self._session)
-        await self._session.end_implicit(commits=True)
+        for notice in await self._session.end_implicit(commits=True):
+            self._exchange.replies += replies.notice(notice)
         self._ready()
 
     async def _run(self, text: str, *, is_last: bool) -> None:
@@ -469,7 +471,8 @@ class PostgresConnection:
     async def _sync(self) -> None:
         if not self._skips:
             try:
-                await self._session.end_implicit(commits=True)
+                for notice in await self._session.end_implicit(commits=True):
+                    self._exchange.replies += replies.notice(notice)
             except StatementFailed as failed:
                 self._exchange.replies += replies.error(failed.error)
         self._skips = False

@@ -69,7 +69,8 @@ class Copying:
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:
-                await self._session.end_implicit(commits=True)
+                for notice in await self._session.end_implicit(commits=True):
+                    self._exchange.replies += replies.notice(notice)
         finally:
             self._session.copy = None
         self._exchange.replies += replies.command_complete(f"COPY {count}")

@@ -35,6 +35,7 @@ from mynode.session.api import (
     ColumnInfo,
     DriverStatements,
     ErrorInfo,
+    Notice,
     Portal,
     Row,
     StatementReply,
@@ -345,11 +346,16 @@ class PostgresSession:
         self._is_implicit = False
         return isinstance(control, ast.Begin)
 
-    async def end_implicit(self, *, commits: bool) -> None:
-        """End an implicit transaction, if there is one. Raises `StatementFailed` if it cannot be committed."""
-        if self._is_implicit:
-            self._is_implicit = False
-            await self.run("COMMIT" if commits else "ROLLBACK")
+    async def end_implicit(self, *, commits: bool) -> tuple[Notice, ...]:
+        """End an implicit transaction, if there is one. Returns the notices of its deferred triggers.
+
+        Raises `StatementFailed` if it cannot be committed.
+        """
+        if not self._is_implicit:
+            return ()
+        self._is_implicit = False
+        completion = (await self.run("COMMIT" if commits else "ROLLBACK")).completion
+        return () if completion is None else completion.notices
 
     def close(self) -> None:
         """End the session."""

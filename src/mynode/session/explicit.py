@@ -199,7 +199,8 @@ class ExplicitTransactions:
             version = coordinator.transaction.version
         self._data.commit(settings, holding)
         self._continue(block, chains)
-        return self._runner.done(request, COMMITTED, version)
+        result = WriteResult(Completion("COMMIT", -1, notices=block.notices)) if block.notices else COMMITTED
+        return self._runner.done(request, result, version)
 
     def submission_of(self, request: StatementRequest, coordinator: Coordinator) -> Submission:
         """No attempt at a COMMIT is older than the view, because the statement that opened it was answered first."""

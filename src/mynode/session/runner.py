@@ -220,11 +220,11 @@ class Runner:
         return self.transaction((yield from open_view(OpenFreshView())), record_reads=False)
 
     def check_deferred(self, block: TransactionBlock) -> Steps[None]:
-        """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.check`."""
+        """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.settle`."""
 
         def check(transaction: Transaction) -> None:
             try:
-                self._engine.check_deferred(self._context(transaction, (), block.now), block.deferral)
+                block.notices = self._engine.check_deferred(self._context(transaction, (), block.now), block.deferral)
             except SqlError as error:
                 hide_unreadable_rows(error, self._engine.catalog(transaction))
                 raise

@@ -18,7 +18,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.session.api import TransactionStatus
+from mynode.session.api import Notice, TransactionStatus
 from mynode.session.settings import LEVELS, Settings
 from mynode.sql.binding.late import materialized
 from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
@@ -45,6 +45,7 @@ class TransactionBlock:
         can_time_out: whether it has not timed out yet.
         has_snapshot: whether a statement has relied on its view. LOCK TABLE and SAVEPOINT do not.
         deferral: the deferred constraints that must be checked before COMMIT.
+        notices: what its deferred triggers have raised at COMMIT.
         holds_view: whether it has a view of the data. It can release the view between two statements.
 
     Invariants (`check_invariants`): `_savepoints` has one entry for each savepoint of the write set, in the same order.
@@ -61,6 +62,7 @@ class TransactionBlock:
         "holds_view",
         "is_read_only",
         "isolation",
+        "notices",
         "now",
         "number",
         "settings",
@@ -77,6 +79,7 @@ class TransactionBlock:
         self.coordinator: Coordinator | None = None
         self.has_snapshot = False
         self.deferral = Deferral()
+        self.notices: tuple[Notice, ...] = ()
         self.holds_view = False
         self._savepoints: list[tuple[str, Settings, Deferral, tuple[int, int]]] = []
         self.transaction: Transaction | None = None

@@ -320,11 +320,10 @@ class SqlEngine:
         compute = called_with(call, [*used, *unused], python_types(context.parameters))
         return compute(context)[: len(used)]
 
-    def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> None:
-        """Fire the deferred triggers, which can write, and check the deferred constraints. Raises `SqlError`."""
-        transaction, context.load_catalog = context.transaction, self.catalog
-        deferral.fire_triggers(context, at_end=True)
-        deferral.check(transaction, self.catalog(transaction), at_end=True)
+    def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> tuple[Notice, ...]:
+        """`Deferral.settle` at the end of a transaction."""
+        context.load_catalog = self.catalog
+        return deferral.settle(context, at_end=True)
 
     # --- the catalog --------------------------------------------------------------------------------------------------
 

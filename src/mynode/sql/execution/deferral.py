@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, TypeAlias
 
+from mynode.base.errors import MyNodeError
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ObjectInUseError, UndefinedObjectError, WrongObjectTypeError
 from mynode.mvcc.transaction import Transaction
@@ -30,6 +31,7 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import ForeignKey, Index, Table
 from mynode.sql.binding.late import partitions
 from mynode.sql.execution.violations import nothing_referred_to
+from mynode.sql.plan.result import Notice
 from mynode.values.types import Row
 
 if TYPE_CHECKING:
@@ -116,11 +118,25 @@ class Deferral:
                 raise WrongObjectTypeError(f'constraint "{name}" is not deferrable')
             self._named[name] = deferred
 
-    def check(self, transaction: Transaction, catalog: Catalog, *, at_end: bool) -> None:
-        """Check the notes of immediate constraints, or all notes at the end of the transaction.
+    def settle(self, context: ExecutionContext, *, at_end: bool) -> tuple[Notice, ...]:
+        """Fire the waiting triggers and check the notes: those of immediate constraints, or at the end all.
 
-        Raises `ForeignKeyViolationError` or `UniqueViolationError`.
+        Returns the notices of the triggers, unless a running routine reports them. Raises `SqlError`.
         """
+        is_outermost = context.routines is None
+
+        def notices() -> tuple[Notice, ...]:
+            return context.routines.activation.notices() if is_outermost and context.routines else ()
+
+        try:
+            self._fire_triggers(context, at_end=at_end)
+            self._check(context.transaction, context.unrecorded_catalog(), at_end=at_end)
+        except MyNodeError as error:
+            error.notices = notices()
+            raise
+        return notices()
+
+    def _check(self, transaction: Transaction, catalog: Catalog, *, at_end: bool) -> None:
         for (key, constraint), noted in list(self._notes.items()):
             if not at_end and self.is_deferred(constraint):
                 continue
@@ -137,8 +153,7 @@ class Deferral:
                     _check_reference(transaction, reference, values)
             del self._notes[key, constraint]
 
-    def fire_triggers(self, context: ExecutionContext, *, at_end: bool) -> None:
-        """Fire the waiting triggers that are immediate, or all at the end. This comes before `check`, and can write."""
+    def _fire_triggers(self, context: ExecutionContext, *, at_end: bool) -> None:
         while self._pending:
             due: list[PendingTrigger] = []
             later: list[PendingTrigger] = []

@@ -417,13 +417,12 @@ def set_constraints(node: plan.SetConstraints) -> Execute:
     """
 
     def run(context: ExecutionContext) -> Completion:
-        if context.deferral is not None:
-            # Only names are looked up in all tables. A COPY gives none, so it survives other changes of the schema.
-            catalog = context.objects().catalog if node.names else context.unrecorded_catalog()
-            context.deferral.set(node.names, deferred=node.deferred, catalog=catalog)
-            context.deferral.fire_triggers(context, at_end=False)
-            context.deferral.check(context.transaction, catalog, at_end=False)
-        return Completion("SET CONSTRAINTS", -1)
+        if context.deferral is None:
+            return Completion("SET CONSTRAINTS", -1)
+        # Only names are looked up in all tables. A COPY gives none, so it survives other changes of the schema.
+        catalog = context.objects().catalog if node.names else context.unrecorded_catalog()
+        context.deferral.set(node.names, deferred=node.deferred, catalog=catalog)
+        return Completion("SET CONSTRAINTS", -1, notices=context.deferral.settle(context, at_end=False))
 
     return without_rows(run)
 

@@ -205,8 +205,7 @@ def with_routines(
             else:  # No row leaves before the statement can no longer be run again.
                 completion = to_end(context, running, batches)
             if own_deferral is not None and own_deferral.has_notes:
-                own_deferral.fire_triggers(context, at_end=True)
-                own_deferral.check(context.transaction, context.unrecorded_catalog(), at_end=True)
+                own_deferral.settle(context, at_end=True)
         for name, cursor in activation.cursors.items() if is_outermost else ():
             if cursor.is_for_caller and context.settings is not None:
                 cursor.hand_over(name, context.settings)
