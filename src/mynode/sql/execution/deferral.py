@@ -117,6 +117,9 @@ class Deferral:
             if not any(key.deferrable for key in named):
                 raise WrongObjectTypeError(f'constraint "{name}" is not deferrable')
             self._named[name] = deferred
+            for table in catalog.tables.values():
+                if table.partitioning is not None and name in table.constraint_names():
+                    self._named |= dict.fromkeys(partitions.names_below(name, table, catalog), deferred)
 
     def settle(self, context: ExecutionContext, *, at_end: bool) -> tuple[Notice, ...]:
         """Fire the waiting triggers and check the notes: those of immediate constraints, or at the end all.

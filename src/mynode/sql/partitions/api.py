@@ -17,6 +17,7 @@ from mynode.sql.partitions.definitions import check_index_attachment as check_in
 from mynode.sql.partitions.definitions import with_key as with_key
 from mynode.sql.partitions.definitions import written_out as written_out
 from mynode.sql.partitions.inheritance import follow_triggers as follow_triggers
+from mynode.sql.partitions.inheritance import names_below as names_below
 from mynode.sql.partitions.references import TreeReference as TreeReference
 from mynode.sql.partitions.references import referenced_leaves as referenced_leaves
 from mynode.sql.partitions.scan import with_partition_scans as with_partition_scans

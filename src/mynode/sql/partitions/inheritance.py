@@ -22,7 +22,7 @@ from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidTableDefinitionError,
 )
-from mynode.relation.catalog import new_id, put_table
+from mynode.relation.catalog import Catalog, new_id, put_table
 from mynode.relation.index_build import unfinished
 from mynode.relation.names import name_of, relation_key, schema_of
 from mynode.relation.routines import Trigger
@@ -117,6 +117,12 @@ def counterpart(name: str, root: Node, below: Node) -> str | None:
     if below is root or below.parent is None:
         return name
     return links(below).get(counterpart(name, root, below.parent) or "")
+
+
+def names_below(name: str, table: Table, catalog: Catalog) -> list[str]:
+    """The names that a constraint of this table has in its partitions."""
+    root = node_of(table, catalog)
+    return [own for node in root.descendants() if (own := counterpart(name, root, node))]
 
 
 def is_complete(name: str, root: Node) -> bool:
