@@ -16,6 +16,7 @@ from tests.support.forked_nodes import real_cluster, run_mynode, until_answers
 from tests.support.load import load
 
 pytestmark = pytest.mark.cluster
+LARGE_OBJECTS = "SELECT oid::int, lo_get(oid, 8998, 9), lomacl IS NOT NULL FROM pg_largeobject_metadata ORDER BY 1"
 
 
 def addresses(cluster: RealCluster) -> str:
@@ -53,6 +54,7 @@ async def test_a_backup_under_load_becomes_a_new_cluster(tmp_path: Path) -> None
         async with mynode.trio.connect(addresses(cluster)) as client:
             await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT)")
             await client.execute("INSERT INTO t SELECT n, repeat('x', 100) FROM generate_series(1, 2000) AS s (n)")
+            await client.execute("SELECT lo_from_bytea(7, repeat('x', 9000)::bytea), lo_create(8)")
             async with load(client) as work:
                 await back_up(cluster, full)
                 await work.more(20)
@@ -60,6 +62,8 @@ async def test_a_backup_under_load_becomes_a_new_cluster(tmp_path: Path) -> None
             await trio.sleep(0.3)  # Times of the past are known to a tenth of a second.
             await client.execute("UPDATE t SET value = 'new' WHERE id = 7")
             await client.execute("DELETE FROM t WHERE id > 1990")
+            await client.execute("SELECT lo_put(7, 8999, 'new'), lo_unlink(8)")
+            await client.execute("GRANT SELECT ON LARGE OBJECT 7 TO PUBLIC")
             await back_up(cluster, more, "--since", str(full))
             assert more.stat().st_mode & 0o077 == 0
             assert more.stat().st_size < full.stat().st_size / 2
@@ -72,12 +76,14 @@ async def test_a_backup_under_load_becomes_a_new_cluster(tmp_path: Path) -> None
                 await client.execute("INSERT INTO t VALUES (1991, 'after')")
                 result = await client.execute("SELECT count(*), max(id), min(value) FROM t")
                 assert result.rows == [(1991, 1991, "after")]
+                assert (await client.execute(LARGE_OBJECTS)).rows == [(7, b"xnew", True)]
     await restore([full, more], third, "--at", str(before))
     async with real_cluster(third, nodes=1, cluster_id=id_of(third)) as cluster:
         await cluster.wait_for_leader()
         async with mynode.trio.connect(addresses(cluster)) as client:
             result = await client.execute("SELECT count(*), max(id), min(value) FROM t")
             assert result.rows == [(2000, 2000, "x" * 100)]
+            assert (await client.execute(LARGE_OBJECTS)).rows == [(7, b"xx", False), (8, b"", False)]
 
 
 async def test_three_of_five_are_lost_for_good(tmp_path: Path) -> None:
