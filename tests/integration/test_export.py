@@ -247,3 +247,21 @@ INSERT INTO t (p) VALUES ('(1,"x y")');
     check += " FROM t WHERE p IS NULL OR (p).b = 'X Y';"
     script.write_text(exported.read_text("utf-8") + check, "utf-8")
     assert "found 22x y9000" in await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))
+
+
+async def test_large_objects_keep_their_owners_and_privileges_where_the_roles_exist(tmp_path):
+    script, exported = tmp_path / "script.sql", tmp_path / "exported.sql"
+    script.write_text(
+        """CREATE ROLE "o'wner"; CREATE ROLE reader; CREATE ROLE absent; SELECT lo_create(7), lo_create(8);
+        ALTER LARGE OBJECT 7 OWNER TO "o'wner"; ALTER LARGE OBJECT 8 OWNER TO absent;
+        GRANT SELECT ON LARGE OBJECT 7 TO reader WITH GRANT OPTION; GRANT UPDATE ON LARGE OBJECT 8 TO PUBLIC;""",
+        "utf-8",
+    )
+    await succeed("sql", "--embedded", str(tmp_path / "one"), "-f", str(script))
+    await succeed("export", "--embedded", str(tmp_path / "one"), "-o", str(exported))
+    check = "SELECT concat_ws(' ', oid, pg_get_userbyid(lomowner), lomacl[2]) FROM pg_largeobject_metadata;"
+    script.write_text(f"""CREATE ROLE "o'wner"; CREATE ROLE reader; {exported.read_text("utf-8")} {check}""", "utf-8")
+    said = await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))
+    assert "7 o'wner reader=r*/" in said
+    assert "8 mynode =w/" in said
+    assert 'role "absent" does not exist' in said

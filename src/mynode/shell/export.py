@@ -178,6 +178,22 @@ _DEFAULTS: Final = """SELECT format('ALTER DATABASE %I SET %I = %s', datname, na
     FROM pg_db_role_setting JOIN pg_database AS d ON d.oid = setdatabase, unnest(setconfig) AS entry,
         split_part(entry, '=', 1) AS name, substr(entry, length(name) + 2) AS value
     WHERE setrole = 0 AND datname = current_database()"""
+_OBJECT_ACCESS: Final = (
+    """SELECT coalesce(quote_ident(rolname), 'PUBLIC'), format('GRANT %s ON LARGE OBJECT %s TO %s%s', privilege_type,
+        m.oid, coalesce(quote_ident(rolname), 'PUBLIC'), CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END)
+    FROM pg_largeobject_metadata AS m CROSS JOIN aclexplode(lomacl) LEFT JOIN pg_roles AS r ON r.oid = grantee
+    AS OF SYSTEM TIME {} WHERE grantee <> lomowner""",
+    """SELECT quote_ident(rolname), format('ALTER LARGE OBJECT %s OWNER TO %I', m.oid, rolname)
+    FROM pg_largeobject_metadata AS m JOIN pg_roles AS r ON r.oid = lomowner
+    AS OF SYSTEM TIME {} WHERE lomowner <> 10""",
+)
+"""Roles, and the statements that give them large objects. Those of the first superuser go to whoever loads them."""
+_IF_POSSIBLE: Final = """BEGIN
+    {};
+EXCEPTION WHEN undefined_object OR insufficient_privilege THEN
+    RAISE WARNING 'large objects lack an owner or a privilege: %', SQLERRM;
+END"""
+"""The export has no roles, and must also load where they do not exist."""
 
 
 class _Table(Frozen):
@@ -306,6 +322,14 @@ async def _write_large_objects(session: Session, version: Version, write: Callab
             if not data:
                 break
             write([f"SELECT lo_put({oid!s}, {offset}, decode('{data!s}', 'hex'))"])
+    for access in _OBJECT_ACCESS:
+        query = checked(access.format(version), ())
+        async with session.stream_within(Limit(trio.current_time() + _TIMEOUT_S), query) as batches:
+            async for rows in batches:
+                by_role: defaultdict[str, list[str]] = defaultdict(list)
+                for role, statement in rows:
+                    by_role[str(role)].append(str(statement))
+                write("DO " + _literal(_IF_POSSIBLE.format(";\n    ".join(each))) for each in by_role.values())
 
 
 def _options(text: str) -> ast.CopyOptions:
