@@ -103,13 +103,13 @@ class Staging:
         has_pieces, size_bytes, taken_bytes, last = overlay.has_pieces(editor), 0, 0, b""
         waiting: WriteChunk = [], []
         for _, last, _ in parts:
-            pieces: list[bytes] = []
-            for piece in overlay.pieces(editor, last) if has_pieces else ():
-                pieces.append(piece)
-                yield
-            (keys, values), more_bytes = overlay.load(editor, last, pieces)
-            for key in overlay.piece_keys(editor, last) if pieces else ():
-                editor.remove(key)
+            (keys, values), more_bytes = overlay.load(editor, last)
+            if has_pieces:
+                for piece_bytes in overlay.complete(editor, (keys, values)):
+                    more_bytes += piece_bytes
+                    yield
+                for key in overlay.piece_keys(editor, last):
+                    editor.remove(key)
             if len(waiting[0]) >= _WRITES_AT_ONCE:
                 taken_bytes += self._write(editor, waiting, overlay.version)
                 waiting = [], []

@@ -28,7 +28,9 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
+from io import BytesIO
 from itertools import islice, repeat
+from sys import maxsize
 from typing import Final
 
 import msgpack
@@ -36,7 +38,7 @@ import msgpack
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import STAGED_PART_BYTES
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import pause_if_due
 from mynode.mvcc.chunks import Chunk, WriteChunk, aligned, decode_chunk, within
 from mynode.mvcc.history import KEY_AT, NUMBER_BYTES, decode_number, encode_number
 from mynode.mvcc.keyspace import HISTORY, PUBLISHED, STAGED, TABLE_BYTES, after_prefix
@@ -94,25 +96,31 @@ class Overlay:
     def read(self, tree: TreeReader, last: bytes) -> WriteChunk:
         """The part with this last key."""
         if (chunk := self._kept.get(last)) is None:
-            chunk, size_bytes = self.load(tree, last, list(with_pauses(self.pieces(tree, last))))
+            chunk, size_bytes = self.load(tree, last)
+            for _ in self.complete(tree, chunk):
+                pause_if_due()
+                size_bytes = maxsize
             if size_bytes <= 2 * STAGED_PART_BYTES:
                 self._kept = dict([*self._kept.items(), (last, chunk)][-_KEPT_PARTS:])
         return chunk
 
-    def load(self, tree: TreeReader, last: bytes, pieces: Sequence[bytes]) -> tuple[WriteChunk, int]:
-        """Like `read`, given the part's `pieces`. Keeps nothing, and also returns the size in bytes."""
-        chunk = decode_chunk(encoded := _value(tree, self.parts + last))
-        if pieces:
-            chunk[1][-1] = b"".join([chunk[1][-1] or b"", *pieces])
-        return chunk, len(encoded) + sum(map(len, pieces))
+    def load(self, tree: TreeReader, last: bytes) -> tuple[WriteChunk, int]:
+        """The part with this last key, not yet `complete`, and its size in bytes."""
+        return decode_chunk(encoded := _value(tree, self.parts + last)), len(encoded)
+
+    def complete(self, tree: TreeReader, chunk: WriteChunk) -> Iterator[int]:
+        """Append the further pieces to the last value of a loaded part. Yields the length of each."""
+        keys, values = chunk
+        if piece_keys := self.piece_keys(tree, keys[-1]):
+            value = BytesIO()
+            value.write(values[-1] or b"")
+            for key in piece_keys:
+                yield value.write(_value(tree, key))
+            values[-1] = value.getvalue()
 
     def has_pieces(self, tree: TreeReader) -> bool:
         """Whether any of its values has further pieces."""
         return (tree.first_key(self._pieces) or b"").startswith(self._pieces)
-
-    def pieces(self, tree: TreeReader, last: bytes) -> Iterator[bytes]:
-        """The further pieces of the value of `last`. Each is read when its turn comes."""
-        return (_value(tree, key) for key in self.piece_keys(tree, last))
 
     def piece_key(self, last: bytes, number: int) -> bytes:
         """Where the piece is stored that the transaction's entry `number` has added to the value of `last`."""

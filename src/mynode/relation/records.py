@@ -32,8 +32,8 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.relation.composites import converting, packed, unpacked
 from mynode.relation.schema import Table
-from mynode.values.packing import pack, pack_rows, unpack_stored
-from mynode.values.sizes import estimated_bytes
+from mynode.values.packing import pack, pack_long, pack_rows, unpack_stored
+from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import DATE, INTERVAL, JSON, JSONB, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ, UUID, Row, Value
 
 RecordDecoder: TypeAlias = Callable[[bytes], Row]
@@ -90,7 +90,7 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
 
 def encode_record(values: Row) -> bytes:
     """The record of the values by slot. Raises `ProgramLimitExceededError` if it exceeds `limits.MAX_ROW_BYTES`."""
-    record = pack(values)
+    record = pack_long(values) if has_long_value((values,)) else pack(values)
     if len(record) <= LONG_BYTES:
         return record
     pause_if_due()

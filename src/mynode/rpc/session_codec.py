@@ -65,7 +65,8 @@ from mynode.session.api import (
     TransactionStatus,
 )
 from mynode.values.arrays import MAX_DIMENSIONS
-from mynode.values.packing import EXTENSION_TYPES, pack, pack_each, unpack_value
+from mynode.values.packing import EXTENSION_TYPES, pack, pack_each, pack_long, unpack_value
+from mynode.values.sizes import has_long_value
 
 SESSION_ID_BYTES: Final = 16
 FRAME_OVERHEAD_BYTES: Final = 64
@@ -257,8 +258,10 @@ def _check_array(array: tuple[object, ...], depth: int) -> None:
 # --- replies ---------------------------------------------------------------------------------------------------------
 
 
-def encode_replies(replies: Iterable[StatementReply]) -> list[bytes]:
+def encode_replies(replies: Sequence[StatementReply]) -> list[bytes]:
     """Encode each reply as an item of a batch."""
+    if any(has_long_value(reply.rows) for reply in replies if reply.rows):
+        return [(pack_long if has_long_value(reply.rows) else pack)(_parts(reply)) for reply in replies]
     return pack_each(map(_parts, replies))
 
 

@@ -38,6 +38,7 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import lru_cache, partial
+from io import BytesIO
 from itertools import repeat
 from struct import Struct
 from types import NoneType
@@ -48,8 +49,8 @@ import msgspec
 from msgspec.msgpack import Ext
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import MIB
-from mynode.base.pausing import with_pauses
+from mynode.base.limits import LONG_BYTES, MAX_COLUMNS, MIB
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import (
@@ -75,6 +76,7 @@ from mynode.values.infinite_times import (
 )
 from mynode.values.intervals import Interval
 from mynode.values.numeric import INFINITY, MAX_SCALE, MAX_WHOLE_DIGITS, NAN, NEGATIVE_INFINITY, checked, format_numeric
+from mynode.values.portions import portions
 from mynode.values.range_forms import between, brackets_of
 from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
@@ -108,6 +110,10 @@ _NATIVE_TYPES: Final = frozenset((NoneType, bool, int, float, str, bytes, Ext))
 _FLAT_TYPES: Final = EXTENSION_TYPES | {NoneType, Json, Jsonb}
 _encode: Final = msgspec.msgpack.Encoder().encode
 _LAST_DIGIT: Final = ord("9")
+_BIN_32: Final = 0xC6
+_EXT_32: Final = 0xC9
+_STR_32: Final = 0xDB
+_LONG_HEAD: Final = Struct(">BI")
 _UUID_BYTES: Final = 16
 _DAY: Final = Struct(">I")
 _MICROSECONDS: Final = Struct(">q")
@@ -224,6 +230,32 @@ def pack_each(items: Iterable[object]) -> list[bytes]:
     return packed
 
 
+def pack_long(item: object) -> bytes:
+    """Like `pack`, for an item with long values. They are copied once instead of two or three times, with pauses."""
+    _write_long(buffer := BytesIO(), item)
+    return buffer.getvalue()
+
+
+def _write_long(buffer: BytesIO, item: object) -> None:
+    long = item.text if isinstance(item, Json) else item
+    if isinstance(item, tuple | list) and len(item) <= MAX_COLUMNS:
+        buffer.write(msgpack.Packer().pack_array_header(len(item)))
+        for each in item:
+            _write_long(buffer, each)
+    elif isinstance(long, str | bytes) and len(long) > LONG_BYTES:
+        code = bytes((JSONB_CODE if isinstance(item, Jsonb) else JSON_CODE,)) if isinstance(item, Json) else b""
+        head = buffer.tell()
+        start = head + buffer.write(bytes(_LONG_HEAD.size) + code)
+        for portion in map(str.encode, portions(long, MIB)) if isinstance(long, str) else portions(long, MIB):
+            buffer.write(portion)
+        end = buffer.tell()
+        buffer.seek(head)
+        buffer.write(_LONG_HEAD.pack(_EXT_32 if code else _STR_32 if isinstance(long, str) else _BIN_32, end - start))
+        buffer.seek(end)
+    else:
+        buffer.write(pack(item))
+
+
 def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
     """`pack` for each row of these columns, in a third of the time. None if there are arrays or row values."""
     plain: list[Iterable[object]] = []
@@ -250,6 +282,8 @@ def _date_extension(value: date | None) -> Ext | None:
 def unpack_value(code: int, data: bytes) -> Value:
     """The inverse of `pack_value`, which is msgpack's `ext_hook`."""
     if code in (JSON_CODE, JSONB_CODE):
+        if len(data) > LONG_BYTES:
+            pause_if_due()  # It has just been copied.
         return (Jsonb if code == JSONB_CODE else Json)(data.decode())
     if code in (RANGE_CODE, MULTIRANGE_CODE):
         return _unpack_ranges(code, data)
