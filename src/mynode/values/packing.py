@@ -267,11 +267,19 @@ def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
             plain.append(map(Ext, repeat(NUMERIC_CODE), texts.split()))
         elif types <= {date, NoneType}:
             plain.append(map(_date_extension, column))
+        elif types <= {datetime, NoneType}:
+            plain.append(map(_time_extension, column))
         elif types <= _FLAT_TYPES:
             plain.append([None if value is None else Ext(*pack_value(value)) for value in with_pauses(column)])
         else:
             return None
     return list(map(_encode, zip(*plain, strict=True)))
+
+
+def _time_extension(value: datetime | None) -> Ext | None:
+    if value is None:
+        return None
+    return Ext(TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE, _MICROSECONDS.pack(microseconds_of(value)))
 
 
 @lru_cache(8_192)

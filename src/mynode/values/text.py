@@ -6,7 +6,7 @@ import math
 import re
 import uuid
 from collections.abc import Callable, Sequence
-from datetime import date, datetime, time
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import cache, partial
 from operator import methodcaller
@@ -113,13 +113,18 @@ SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 """A number with so many digits fits the type."""
 _MOST_INTEGERS: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
+_MOMENT: Final = _DAY + r" [0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
 _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FIXED_POINT, float),
     DATE: (_DAY, date.fromisoformat),
-    TIMESTAMP: (_DAY + r" [0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?", datetime.fromisoformat),
+    TIMESTAMP: (_MOMENT, datetime.fromisoformat),
+    TIMESTAMPTZ: (
+        _MOMENT + "[+-](?:0[0-9]|1[0-4])(?::[0-5][0-9])?",
+        lambda text: datetime.fromisoformat(text).astimezone(UTC),
+    ),
 }
 """Patterns of texts that Python's own functions read as SQL does, or reject."""
 _SHORTEST_FIXED_EXPONENT: Final = -4
@@ -237,7 +242,7 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
         if not re.fullmatch(f"(?:{form}\0|(?!))*+", joined):
             return None
         values = list(map(convert, texts))
-    except ValueError:  # `parse_text` knows what is wrong.
+    except (ValueError, OverflowError):  # `parse_text` knows what is wrong.
         return None
     most = _MOST_INTEGERS.get(target)
     return values if most is None or -most - 1 <= min(values, default=0) <= max(values, default=0) <= most else None

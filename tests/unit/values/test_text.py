@@ -105,7 +105,9 @@ def test_floats_look_as_in_postgresql(value: float, text: str) -> None:
     assert format_float(value) == text
 
 
-@pytest.mark.parametrize("name", ["smallint", "integer", "bigint", "numeric", "float8", "date", "timestamp", "text"])
+@pytest.mark.parametrize(
+    "name", ["smallint", "integer", "bigint", "numeric", "float8", "date", "timestamp", "timestamptz", "text"]
+)
 def test_many_texts_are_read_like_single_ones(name: str) -> None:
     def outcome(parse: Callable[[], object]) -> str:
         try:
@@ -134,6 +136,9 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         "0000-01-01",
         "2020-01-01 24:00:00",
         "2020-01-01 01:02:03.45",
+        "2020-01-01 01:02:03.45-05:30",
+        "0001-01-01 00:00:00+01",
+        "9999-12-31 23:00:00-02",
     ):
         single = outcome(lambda text=text: [None, parse_text(text, type_)])
         assert outcome(partial(parse_texts, [None, text], type_)) == single
