@@ -2,8 +2,10 @@
 
 from random import Random
 
+import msgpack
 import pytest
 
+from mynode.base.errors import ProtocolViolationError
 from mynode.base.pausing import counted_turns, paced
 from mynode.machine import staging
 from mynode.machine.commands import (
@@ -12,6 +14,7 @@ from mynode.machine.commands import (
     StageCommand,
     Staged,
     TransactionCommand,
+    decode_command,
     encode_command,
 )
 from mynode.machine.machine import Machine
@@ -199,3 +202,29 @@ def test_a_scan_pauses_among_deleted_rows(decoder):
 
     with counted_turns(1):
         assert len(list(paced(scan()))) > 20
+
+
+@pytest.mark.parametrize(
+    "part",
+    [([], []), ([b"b", b"a"], [b"", b""]), ([b"a"], []), ([b"a"], [1]), ([b"a", None], [b"", b""])],
+    ids=["empty", "descending", "no value", "a number", "two tables"],
+)
+def test_a_malformed_part_is_refused(part):
+    keys = [PREFIXES[1] if key is None else PREFIXES[0] + key for key in part[0]]
+    with pytest.raises(ProtocolViolationError):
+        decode_command(msgpack.packb([8, 0, 0, [], [msgpack.packb([keys, part[1]])]]))
+
+
+def test_writes_that_are_not_in_parts_are_staged_alike():
+    writes = writes_of(Random(1), 100)
+    flat = [item for write in writes for item in write]
+    assert decode_command(msgpack.packb([8, 0, 0, flat])) == stage_command(0, 0, writes)
+
+
+@pytest.mark.parametrize(("step", "parts"), [(1, 2), (100, 1)])
+def test_an_entry_folds_fewer_parts_if_they_are_spread_over_many_leaves(monkeypatch, step, parts):
+    monkeypatch.setattr(staging, "FOLDED_LEAVES", 8)
+    driver, keys = Driver(), [PREFIXES[0] + b"%04d" % number for number in range(4_000)]
+    driver.commit(tuple((key, b"old") for key in keys))
+    driver.commit(staged=stage(driver, [(key, b"new") for key in keys[::step][:40]]))
+    assert staging.next_fold(driver.machine.view().tree) == FoldCommand(parts)
