@@ -32,7 +32,7 @@ The last reply to a statement has a completion or an error. Decoding checks all 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import astuple
 from operator import attrgetter
 from typing import Annotated, Any, Final, Literal, TypeAlias, TypeVar, assert_never
