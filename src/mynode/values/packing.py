@@ -276,8 +276,8 @@ def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
     return list(map(_encode, zip(*plain, strict=True)))
 
 
-def _time_extension(value: datetime | None) -> Ext | None:
-    if value is None:
+def _time_extension(value: Value) -> Ext | None:
+    if not isinstance(value, datetime):
         return None
     return Ext(TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE, _MICROSECONDS.pack(microseconds_of(value)))
 
