@@ -7,7 +7,7 @@ from mynode.base.process.memory import process_memory
 
 memory = process_memory()
 assert memory is not None
-for size in (MIB, 50 * KIB):
+for size in (2 * MIB, 50 * KIB):
     memory.tidy()
     before = memory.taken_bytes()
     held = [b"x" * (size + number) for number in range(50 * MIB // size)]
