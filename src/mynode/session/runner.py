@@ -21,7 +21,6 @@ from mynode.base.sql_errors import (
     ActiveTransactionError,
     FeatureNotSupportedError,
     InvalidParameterValueError,
-    ReadOnlyTransactionError,
     SqlError,
 )
 from mynode.machine.outcomes import Committed, Refused
@@ -391,7 +390,9 @@ class Runner:
         if isinstance(parsed.control, ast.AlterSystem):
             return Collected(alter_system(transaction, parsed.control, self._engine.catalog(transaction)).completion)
         if self.data.block is None and self.data.state.settings.is_read_only:
-            raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
+            transaction = transaction.unrecorded()
+            if (command := command_of(parsed)) not in ("DO", "CALL"):  # These fail at their first write.
+                transaction.check_writable(command)
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             catalog = self._engine.catalog(transaction)
             return Collected(change_databases(transaction, parsed.control, catalog).completion)

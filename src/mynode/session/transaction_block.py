@@ -23,6 +23,7 @@ from mynode.session.settings import LEVELS, Settings
 from mynode.sql.binding.late import materialized
 from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import first_words
 from mynode.transactions.coordinator import Coordinator
 
 _OPEN: Final = TransactionStatus.OPEN
@@ -257,5 +258,7 @@ def command_of(parsed: ParsedStatement) -> str:
         tree = next(table.change for table in tree.tables if isinstance(table, ast.CommonChange))
     if isinstance(tree, ast.MaterializedStatement):
         return materialized.command_of(tree.text)
+    if isinstance(tree, ast.RoutineStatement | ast.PolicyStatement | ast.ExtensionStatement):
+        return first_words(tree.text)
     name = type(tree).__name__
     return "".join(f" {letter}" if letter.isupper() else letter for letter in name).strip().upper()

@@ -102,6 +102,15 @@ def parse_stored_query(text: str) -> ast.Query:
     return query
 
 
+def first_words(text: str) -> str:
+    """What errors call a statement that `parse` leaves as text, such as CALL or CREATE FUNCTION."""
+    cursor = Cursor(text, parse_query, parse_expression)
+    verb = cursor.advance().text.upper()
+    if cursor.accept("OR"):
+        cursor.advance()
+    return f"{verb} {cursor.token.text.upper()}" if verb in ("CREATE", "ALTER", "DROP") else verb
+
+
 def _check_size(text: str) -> None:
     size = len(text)
     if size <= MAX_STATEMENT_BYTES < 4 * size and not text.isascii():
