@@ -11,7 +11,7 @@ A command is a msgpack array that begins with a tag:
 | 5   | part        | writes                                                                 |
 | 6   | collect     | [watermark, ranges, tombstones]; see `mvcc.garbage`                    |
 | 8   | stage       | staging, number, writes, [encoded]; see `mvcc.overlay`                 |
-| 9   | fold        | [most_parts]                                                           |
+| 9   | fold        | [most_parts, most_writes]                                              |
 
 | element     | type                                                                                        |
 |-------------|---------------------------------------------------------------------------------------------|
@@ -204,9 +204,11 @@ class FoldCommand(Frozen, tag=9):
 
     Attributes:
         most_parts: limits the work, which depends on how many leaves the writes are spread over; see `next_fold`.
+        most_writes: if the first part has more writes left, only so many of them are folded.
     """
 
     most_parts: _Positive = FOLDED_PARTS
+    most_writes: _Positive | None = None
 
 
 Command: TypeAlias = (

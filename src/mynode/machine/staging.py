@@ -100,9 +100,11 @@ class Staging:
             return 0
         overlay = self.overlays[0]
         parts = overlay.next_parts(editor.as_tree(), min(command.most_parts, FOLDED_PARTS))
+        if command.most_writes is not None and command.most_writes < parts[0][2]:
+            return self._fold_some(editor, overlay, parts[0], command.most_writes)
         has_pieces, size_bytes, taken_bytes, last = overlay.has_pieces(editor), 0, 0, b""
         waiting: WriteChunk = [], []
-        for _, last, _ in parts:
+        for _, last, count in parts:
             (keys, values), more_bytes = overlay.load(editor, last)
             if has_pieces:
                 for piece_bytes in overlay.complete(editor, (keys, values)):
@@ -114,8 +116,8 @@ class Staging:
                 taken_bytes += self._write(editor, waiting, overlay.version)
                 waiting = [], []
                 yield
-            waiting[0].extend(keys)
-            waiting[1].extend(values)
+            waiting[0].extend(keys[-count:])
+            waiting[1].extend(values[-count:])
             if (size_bytes := size_bytes + more_bytes) >= FOLDED_BYTES:
                 break
         taken_bytes += self._write(editor, waiting, overlay.version)
@@ -126,6 +128,14 @@ class Staging:
             self.overlays = self.overlays[1:]
         yield
         return taken_bytes
+
+    def _fold_some(self, editor: TreeEditor, overlay: Overlay, part: tuple[bytes, bytes, int], writes: int) -> int:
+        """Fold the next writes of a part. Only its bounds change, because older views share the decoded part."""
+        _, last, count = part
+        (keys, values), _ = overlay.load(editor, last)
+        next_ones, left = slice(-count, writes - count), count - writes
+        editor.put(overlay.bounds + last, overlay.version, left.to_bytes(COUNT_BYTES) + keys[-left])
+        return self._write(editor, (keys[next_ones], values[next_ones]), overlay.version)
 
     def _write(self, editor: TreeEditor, chunk: WriteChunk, version: Version) -> int:
         """Write the keys that no later entry has written. Returns about how much memory that took."""
@@ -155,7 +165,7 @@ class Staging:
 
 
 def next_fold(tree: OverlaidTree) -> FoldCommand:
-    """A command that folds as many parts as change at most about `FOLDED_LEAVES` leaves, or one part.
+    """A command that folds as many parts, or writes of one part, as change at most about `FOLDED_LEAVES` leaves.
 
     The proposer decides this, because the leaves of two nodes may differ, whereas what an entry does must not.
     """
@@ -165,7 +175,11 @@ def next_fold(tree: OverlaidTree) -> FoldCommand:
     beyond = next(islice(slots, FOLDED_LEAVES, None), None)
     near = len(parts) if beyond is None else bisect_left([last for _, last, _ in parts], beyond[0])
     small = bisect_right(list(accumulate([count for _, _, count in parts])), FOLDED_LEAVES)
-    return FoldCommand(max(1, near, small))
+    if near or small:
+        return FoldCommand(max(near, small))
+    first, last, count = parts[0]
+    leaves = len(list(islice(plain.leaf_slots(first, last + b"\0"), count)))
+    return FoldCommand(1, count * FOLDED_LEAVES // leaves)
 
 
 def unpublished(tree: Tree) -> dict[int, Version]:

@@ -9,7 +9,7 @@ A large transaction commits in three steps, none of which holds up the state mac
 | key                     | value                                                                                    |
 |-------------------------|------------------------------------------------------------------------------------------|
 | f0 07 id                | until it is published: msgpack [entries so far, the last key, the prefixes of its tables] |
-| f0 07 id 01 last key    | a part's number of writes (4 bytes), and its first key                                   |
+| f0 07 id 01 last key    | the number of a part's writes that are not folded (4 bytes), and the first of their keys |
 | f0 07 id 02 last key    | the part's writes, see `chunks.Part`                                                     |
 | f0 07 id 03 last key …  | the further pieces of that key's value, if it is too long for one entry                  |
 | f0 08 version           | from then until it is folded: msgpack [id, the prefixes of its tables]                   |

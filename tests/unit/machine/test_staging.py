@@ -100,7 +100,7 @@ def test_reads_validation_and_history_agree_with_a_transaction_in_one_entry(seed
             parts = stage(staged, writes, plain)
             assert staged.commit(staged=parts) == plain.commit(writes)
         elif choice < 0.55:
-            staged.apply(FoldCommand())
+            staged.apply(FoldCommand(2, random.choice((None, None, 1, 7))))
             plain.apply(NOTHING)
         elif choice < 0.6:
             staged.restart()
@@ -221,10 +221,10 @@ def test_writes_that_are_not_in_parts_are_staged_alike():
     assert decode_command(msgpack.packb([8, 0, 0, flat])) == stage_command(0, 0, writes)
 
 
-@pytest.mark.parametrize(("step", "parts"), [(1, 2), (100, 1)])
-def test_an_entry_folds_fewer_parts_if_they_are_spread_over_many_leaves(monkeypatch, step, parts):
+@pytest.mark.parametrize(("step", "command"), [(1, FoldCommand(2)), (100, FoldCommand(1, 8))])
+def test_an_entry_folds_fewer_parts_if_they_are_spread_over_many_leaves(monkeypatch, step, command):
     monkeypatch.setattr(staging, "FOLDED_LEAVES", 8)
     driver, keys = Driver(), [PREFIXES[0] + b"%04d" % number for number in range(4_000)]
     driver.commit(tuple((key, b"old") for key in keys))
     driver.commit(staged=stage(driver, [(key, b"new") for key in keys[::step][:40]]))
-    assert staging.next_fold(driver.machine.view().tree) == FoldCommand(parts)
+    assert staging.next_fold(driver.machine.view().tree) == command

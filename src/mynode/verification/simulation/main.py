@@ -74,7 +74,7 @@ HEAL_TIMEOUT_S: Final = 60.0
 CALLS_PER_TURN: Final = 5
 """Far fewer than in production, so that even the short statements here are interrupted by other tasks."""
 SMALL_PARTS: Final = {"STAGED_PART_WRITES": 3}
-SMALL_FOLDS: Final = {"FOLDED_PARTS": 2}
+SMALL_FOLDS: Final = {"FOLDED_PARTS": 2, "FOLDED_LEAVES": 1}
 """Far smaller than in production, so that statements and faults meet large transactions that are partly folded."""
 _POLL_INTERVAL_S: Final = 0.05
 
