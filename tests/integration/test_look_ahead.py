@@ -8,6 +8,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors.log_store import LogStoreActor, inline
+from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.health import Health
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox
@@ -70,6 +71,7 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         health=Health(),
         ticker=(ticker := Ticker(TICK_MS / 1000)),
         tracer=lonely_tracer(),
+        gate=ClearGate(),
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(LogStoreActor(raft_log, inbox=log_inbox, raft=raft_inbox, run_blocking=inline).run)

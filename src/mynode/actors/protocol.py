@@ -56,7 +56,7 @@ from mynode.mvcc.view import ReadView
 from mynode.raft.effects import InstallSnapshot, Load, LoadSnapshot, Offered, Persist, RaftStatus, StoreSnapshotChunk
 from mynode.raft.events import Compacted, PeerIntroduced, SnapshotInstalled, SnapshotLoaded, SnapshotStored
 from mynode.raft.membership import Membership, MembershipChange
-from mynode.raft.messages import Entry, Message
+from mynode.raft.messages import Entry, Message, Proposal
 from mynode.session.api import SessionRequest, StatementRequest
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.sql.functions.lock_questions import LockQuestion
@@ -369,10 +369,10 @@ class OfferProposals(Frozen):
 
 
 class Appended(Frozen):
-    """From raft: of the last `AdmitProposals`, these are in the log, which ends at `last_index`."""
+    """From raft: of the last `AdmitProposals`, or past a `ClearGate`, these are in the log. It ends at `last_index`."""
 
     term: Term
-    ids: Sequence[ProposalId]
+    proposals: Sequence[Proposal]
     last_index: LogIndex
 
 

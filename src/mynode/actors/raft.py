@@ -12,6 +12,7 @@ import trio
 from trio_util import AsyncValue
 
 from mynode.actors.auxiliary.tracer import Tracer
+from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.health import Health, Trouble
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox, Reply
@@ -128,6 +129,7 @@ class RaftActor:
         health: Health,
         tracer: Tracer,
         ticker: Ticker,
+        gate: ClearGate,
     ) -> None:
         """`clock` measures leases in seconds and must never stop; None disables leases. `now_ms` dates new entries."""
         self._core = core
@@ -139,6 +141,7 @@ class RaftActor:
         self._log_store = log_store
         self._state_machine = state_machine
         self._locks = locks
+        self._gate = gate
         self._front = front
         self._links = links
         self.membership = core.membership
@@ -171,7 +174,7 @@ class RaftActor:
         self._is_disk_full = False
         self._operators = OperatorAsks(core.status().node_id)
         self._admitting: Term | None = None
-        """The term of the `AdmitProposals` in the running step."""
+        """The term of the `AdmitProposals` in the running step, or of the clear gate that proposals have passed."""
         self._last_leader: NodeId | None = None
         self.leader_changes = 0
         self.leader: AsyncValue[LeaderChange | None] = AsyncValue(None)
@@ -210,7 +213,10 @@ class RaftActor:
         events_ = self._events(batch, abandoned)
         # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
         clock_ms = None if self._clock is None else 1_000 * self._clock()
-        effects = self._core.step(events_, clock_ms, self._now_ms)
+        clear_in = None if self._locks else self._gate.term  # Requests that wait there come first.
+        effects = self._core.step(events_, clock_ms, self._now_ms, clear_in)
+        if effects.admitted and clear_in is not None:
+            self._admitting = clear_in
         if abandoned:
             self._answer_abandoned(abandoned, effects)
         self._carry_out(effects)

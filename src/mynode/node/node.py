@@ -26,6 +26,7 @@ from mynode.actors.auxiliary.timekeeper import TimekeeperActor
 from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
 from mynode.actors.plumbing.health import Health
@@ -188,6 +189,7 @@ class Node:
         self._state_inbox: Inbox[StateMessage] = Inbox(STATE_INBOX)
         self._pages_inbox: Inbox[PagesMessage] = Inbox(PAGES_INBOX)
         self._front_inbox: Inbox[FrontMessage] = Inbox(maxsize)
+        self._gate = ClearGate()
         self._locks_inbox: Inbox[LocksMessage] = Inbox(maxsize)
         self._batcher_inbox: Inbox[BatcherMessage] = Inbox(BATCHER_INBOX)
         self._links = self._make_links()
@@ -282,6 +284,7 @@ class Node:
             clock=self._surroundings.monotonic if self._timing.lease_reads else None,
             now_ms=self.clock.now_ms,
             ticker=self._ticker,
+            gate=self._gate,
             health=self.health,
             tracer=self.tracer,
         )
@@ -370,6 +373,7 @@ class Node:
             access=self._access,
             links=self._links,
             alarms=self._alarms,
+            gate=self._gate,
             has_locks=self._has_locks,
             lose_advisory_locks=self.registry.backends.lose_advisory_locks,
             random=self._surroundings.random,

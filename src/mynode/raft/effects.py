@@ -215,7 +215,7 @@ class Effects(msgspec.Struct):
     install: InstallSnapshot | None = None
     objections: list[Objection] = []
     offered: list[Offered] = []
-    admitted: list[ProposalId] = []
+    admitted: list[Proposal] = []
 
 
 class PeerProgress(Frozen):

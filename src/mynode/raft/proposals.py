@@ -139,10 +139,13 @@ class Proposals:
             self._offer(sender, new)
 
     def _offer(self, origin: NodeId, proposals: Sequence[Proposal]) -> None:
-        if self._state.config.is_gated:
-            self._state.effects.offered += [Offered(origin, proposal) for proposal in proposals]
-        else:
+        state = self._state
+        if not state.config.is_gated:
             self._append(proposals)
+        elif state.gate_clear_in == state.term:
+            self.admit([Offered(origin, proposal) for proposal in proposals], is_handing_over=False)
+        else:
+            state.effects.offered += [Offered(origin, proposal) for proposal in proposals]
 
     def admit(self, offered: Sequence[Offered], *, is_handing_over: bool) -> None:
         """This node leads: append what the gate has let through, unless it was cancelled or appended meanwhile."""
@@ -152,8 +155,8 @@ class Proposals:
             return
         wanted = [each.proposal for each in offered if each.origin != own or each.proposal.id in self._sent]
         new = [proposal for proposal in wanted if proposal.id not in self._in_log]
-        self._state.effects.admitted += [proposal.id for proposal in new]
-        self._at_gate.difference_update(self._state.effects.admitted)
+        self._state.effects.admitted += new
+        self._at_gate.difference_update([proposal.id for proposal in new])
         self._append(new)
 
     def append_first(self) -> None:

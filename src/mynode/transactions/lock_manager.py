@@ -21,6 +21,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.mvcc.keyspace import ADVISORY
 from mynode.raft.effects import Offered
+from mynode.raft.messages import Proposal
 from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
 from mynode.transactions.lock_messages import (
     Acquire,
@@ -138,6 +139,11 @@ class LockManager:
     def is_open(self) -> bool:
         """Whether the time for declarations is over."""
         return not self._awaited
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether `admit` would let every proposal pass, and no other is on its way through the gate."""
+        return not (self._awaited or self.table or self._admitted or self._offered)
 
     # --- lock clients -------------------------------------------------------------------------------------------------
 
@@ -295,11 +301,11 @@ class LockManager:
         messages, self._turned_away = self._turned_away, []
         return messages
 
-    def appended(self, ids: Iterable[ProposalId], last_index: LogIndex) -> None:
-        """These admitted proposals are in the log, which ends at `last_index`. Their locks are released."""
+    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex) -> None:
+        """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released."""
         admitted, self._admitted = self._admitted, {}
-        for id_ in ids:
-            command = admitted[id_]
+        for proposal in proposals:
+            command = admitted.get(proposal.id, proposal.payload)
             owners = () if isinstance(command, bytes) else self._owners_of(command)
             self._unapplied.add(last_index, command, [owner.held for owner in owners])
             for owner in owners:

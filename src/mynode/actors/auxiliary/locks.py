@@ -11,6 +11,7 @@ from typing import Final, assert_never
 import trio
 
 from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.errand_messages import NotHere
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
@@ -105,6 +106,7 @@ class LocksActor:
         access: StateAccess,
         links: PeerLinks,
         alarms: Alarms,
+        gate: ClearGate,
         has_locks: Callable[[NodeId], bool],
         lose_advisory_locks: Callable[[float], None],
         random: Random,
@@ -116,6 +118,7 @@ class LocksActor:
         self._access = access
         self._links = links
         self._alarms = alarms
+        self._gate = gate
         self._has_locks = has_locks
         self._lose_advisory_locks = lose_advisory_locks
         self._random = random
@@ -140,7 +143,9 @@ class LocksActor:
                     for message in await self._inbox.drain():
                         self._handle(message)
                     self._flush()
-                    if (manager := self._manager) is not None:
+                    manager = self._manager
+                    self._gate.term = manager.term if manager is not None and manager.is_clear else None
+                    if manager is not None:
                         for revocation in manager.revocations():
                             nursery.start_soon(self._revoke, manager, revocation)
         finally:
@@ -157,9 +162,9 @@ class LocksActor:
             case OfferProposals(offered):
                 if manager is not None:
                     manager.offer(offered)
-            case Appended(term, ids, last_index):
+            case Appended(term, proposals, last_index):
                 if manager is not None and manager.term == term:
-                    manager.appended(ids, last_index)
+                    manager.appended(proposals, last_index)
             case LockAsk(lock, reply):
                 if self._leader is not None and not self._has_locks(self._leader):
                     reply.answer(self._access.newest_view)

@@ -1,0 +1,21 @@
+"""Lets raft append at once while nobody holds a lock. Asking the gate would take a tenth of a single write's time."""
+
+from __future__ import annotations
+
+from mynode.base.ids import Term
+
+
+class ClearGate:
+    """Only the locks actor writes this, before each of its waits.
+
+    Raft reads it, appends, and posts `Appended`, all without waiting. The locks actor takes all its messages before it
+    grants anything. So every grant after such an entry knows of it.
+
+    Attributes:
+        term: the term in which this node leads, if the gate would let every proposal pass; otherwise None.
+    """
+
+    __slots__ = ("term",)
+
+    def __init__(self) -> None:
+        self.term: Term | None = None
