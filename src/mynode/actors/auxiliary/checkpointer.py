@@ -29,6 +29,7 @@ from mynode.base.limits import (
     CHECKPOINT_BYTES,
     CHECKPOINT_ENTRIES,
     MAX_LOG_MARGIN_BYTES,
+    MIB,
     MIN_LOG_MARGIN_BYTES,
     SNAPSHOT_IDLE_S,
 )
@@ -39,6 +40,7 @@ from mynode.raft.membership import encode_membership
 from mynode.storage.incoming_snapshot import IncomingSnapshot, finish_install, part_checksum
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.compaction import LENIENT, THOROUGH, WORTHWHILE_PAGES, compact
+from mynode.storage.pages.format import PAGE_BYTES
 from mynode.storage.pages.held import HeldCheckpoint
 
 T = TypeVar("T")
@@ -51,6 +53,8 @@ comes first."""
 _LOOK_INTERVAL_S: Final = 1.0
 _REPLACED_NODES: Final = 100_000
 """Dropping a large table writes little, but the list of its pages waits in memory for a checkpoint."""
+_UNSYNCED_PAGES: Final = 4 * MIB // PAGE_BYTES
+"""A checkpoint does not get further ahead of the disk, because a sync of the raft log waits behind its pages."""
 _REST_S: Final = 0.003
 """Between two steps of a compaction, so that statements get most of the time."""
 
@@ -175,7 +179,11 @@ class CheckpointerActor:
             checkpoint = await self._between_entries(lambda: engine.begin_checkpoint(force=force))
             if checkpoint is None:
                 return 0
+            synced_pages = 0
             while checkpoint.write_slice():
+                if checkpoint.pages_written - synced_pages >= _UNSYNCED_PAGES:
+                    await self._run_blocking(checkpoint.sync)
+                    synced_pages = checkpoint.pages_written
                 await trio.lowlevel.checkpoint()
             await self._run_blocking(checkpoint.commit)
         except DiskFullError as error:

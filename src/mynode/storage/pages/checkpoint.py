@@ -87,6 +87,11 @@ class PageCheckpoint:
         with self._failing():
             return next(self._slices, False)
 
+    def sync(self) -> None:
+        """Wait until the disk has the slices so far. Raises the same errors as `write_slice`."""
+        with self._failing():
+            self._file.sync()
+
     def commit(self) -> None:
         """Write the remaining nodes and make the checkpoint durable. Syncs twice, so do not call it in an event loop.
 
