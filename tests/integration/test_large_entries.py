@@ -25,9 +25,17 @@ from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import OutcomeUnknownError
 from mynode.base.limits import APPLY_STEP_WRITES
-from mynode.machine.commands import TransactionCommand, encode_command
+from mynode.machine.commands import (
+    CollectCommand,
+    Command,
+    FoldCommand,
+    StageCommand,
+    TransactionCommand,
+    encode_command,
+)
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Committed, Outcome
+from mynode.mvcc.garbage import Collection
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
@@ -108,6 +116,31 @@ async def test_views_asks_and_checkpoints_wait_for_the_end_of_the_entry(monkeypa
         await begun.wait()
         assert seen == ["checkpoint"]
         nursery.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize("bulk", [StageCommand(0, 0, ()), FoldCommand(), CollectCommand(Collection(0))])
+async def test_a_write_is_answered_before_the_bulk_work_behind_it(
+    monkeypatch: pytest.MonkeyPatch, bulk: Command
+) -> None:
+    node = Node(monkeypatch)
+    slices: list[list[int]] = []
+    apply_slice = node.actor._apply_slice
+
+    async def noted(part: tuple[Entry, ...]) -> Sequence[Outcome | None]:
+        slices.append([entry.index for entry in part])
+        return await apply_slice(part)
+
+    monkeypatch.setattr(node.actor, "_apply_slice", noted)
+    write: Reply[Outcome] = Reply()
+    work: Reply[Outcome] = Reply()
+    entries = (large_entry(1), Entry(1, 2, EntryKind.COMMAND, b"", encode_command(bulk)))
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(node.actor.run)
+        await node.inbox.send(ApplyEntries(entries, {1: write, 2: work}, tell=False))
+        assert isinstance(await write.wait(), Committed)
+        await work.wait()
+        nursery.cancel_scope.cancel()
+    assert slices == [[1], [2]]
 
 
 async def test_a_snapshot_takes_its_place_after_the_entry(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Final, assert_never
 
 import structlog
@@ -27,6 +27,7 @@ from mynode.actors.protocol import (
 from mynode.base.errors import OutcomeUnknownError, ShuttingDownError
 from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant
+from mynode.machine.commands import is_bulk_work
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
@@ -110,11 +111,10 @@ class StateMachineActor:
 
     async def _apply(self, entries: tuple[Entry, ...], replies: Mapping[LogIndex, Reply[Outcome | TurnedAway]]) -> None:
         self._proposers.update(replies)
-        for start in range(0, len(entries), APPLY_SLICE_ENTRIES):
-            if start:
+        for number, part in enumerate(_slices(entries) if len(entries) > 1 else (entries,)):
+            if number:
                 self._serve_views()
                 await trio.lowlevel.checkpoint()
-            part = entries[start : start + APPLY_SLICE_ENTRIES]
             outcomes = await self._apply_slice(part)
             self._newest.show(self._machine.view())
             self._tracer.reached(Point.APPLIED, part)
@@ -171,3 +171,13 @@ class StateMachineActor:
             view.answer(ShuttingDownError.of_node())
         for outcome in self._proposers.values():
             outcome.answer(OutcomeUnknownError("the node stopped before it applied the statement"))
+
+
+def _slices(entries: tuple[Entry, ...]) -> Iterator[tuple[Entry, ...]]:
+    """A slice shows its effects only at its end. So bulk work begins a new one, and no earlier entry waits for it."""
+    start = 0
+    for end, entry in enumerate(entries):
+        if end - start == APPLY_SLICE_ENTRIES or (end > start and is_bulk_work(entry.payload)):
+            yield entries[start:end]
+            start = end
+    yield entries[start:]

@@ -220,7 +220,7 @@ IDLE_VIEW_S: Final = 60
 
 # --- replicated state -----------------------------------------------------------------------------------------------
 # These decide what entries do, so they must be the same on all nodes. Changing one changes the state machine.
-FOLDED_PARTS: Final = 16
+FOLDED_PARTS: Final = 8
 FOLDED_BYTES: Final = 1 * MIB
 """One entry folds parts until it has moved so many into the tree."""
 MAX_OUTCOMES: Final = 100_000

@@ -332,6 +332,11 @@ def decode_command(payload: bytes) -> Command:
     raise ProtocolViolationError("the command names no counter, or its requests are not sorted by session")
 
 
+def is_bulk_work(payload: bytes) -> bool:
+    """Whether this is probably a command that stages, folds or collects, and so takes long to apply."""
+    return payload[1:2] in (b"\x06", b"\x08", b"\x09")
+
+
 def is_staging(payload: bytes) -> bool:
     """Whether this is certainly a `StageCommand`, or invalid. Such a command takes long to decode."""
     return payload.startswith(b"\x95\x08")
