@@ -88,7 +88,7 @@ async def _use_huge_pages_when_busy() -> None:
             await trio.sleep(_LOOK_S)
             if (used_s := time.process_time() - before_s) > _BUSY_SHARE * _LOOK_S:
                 busy_s += used_s
-        await trio.to_thread.run_sync(move_to_huge_pages)
+        await trio.to_thread.run_sync(move_to_huge_pages, abandon_on_cancel=True)
         due_s = min(2 * due_s, longest_s)
 
 

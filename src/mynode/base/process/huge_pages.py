@@ -11,6 +11,7 @@ from __future__ import annotations
 import ctypes
 import mmap
 import re
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -20,6 +21,8 @@ from mynode.base.limits import MIB
 HUGE_PAGE_BYTES: Final = 2 * MIB
 _MOST_UNUSED: Final = 1 / 16
 """The share of a range that may be unused. It takes memory afterwards."""
+_REST: Final = 4
+"""A move stops every thread that needs a new page. So a rest follows, this many times as long."""
 _MADV_COLLAPSE: Final = 25
 _SETTING: Final = Path("/sys/kernel/mm/transparent_hugepage/enabled")
 _PRIVATE_MEMORY: Final = re.compile(rb"^(\w+)-(\w+) rw-p 0+ 00:00 0 *(?:\[heap\])?$", re.MULTILINE)
@@ -37,7 +40,9 @@ def move_to_huge_pages() -> int:
     for start in map(ctypes.c_void_p, _starts(mappings)):
         # Either call fails if the range has been freed meanwhile, and the second if no huge page is free.
         if library.mincore(start, length, in_use) == 0 and in_use.raw.count(0) <= len(in_use) * _MOST_UNUSED:
+            began = time.monotonic()
             moved += library.madvise(start, length, _MADV_COLLAPSE) == 0
+            time.sleep(_REST * (time.monotonic() - began))
     return moved
 
 
