@@ -1,9 +1,12 @@
 """A process moves only the memory that it uses into huge pages."""
 
+import os
 import subprocess
 import sys
 
 import pytest
+
+from mynode.verification.torture.main import _clock_library
 
 PROGRAM = """
 import mmap
@@ -29,3 +32,11 @@ def test_unused_memory_stays_unused():
     if not int(moved):
         pytest.skip("the kernel offers no huge pages")
     assert float(grown) < 2
+
+
+@pytest.mark.may_skip
+@pytest.mark.skipif(not _clock_library(), reason="needs libfaketime")
+def test_it_works_while_the_torture_moves_the_clock():
+    faked = {"LD_PRELOAD": str(_clock_library()), "FAKETIME": "+0", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+    done = subprocess.run([sys.executable, "-c", PROGRAM], env=os.environ | faked, capture_output=True, check=False)
+    assert done.returncode == 0, done.stderr

@@ -11,6 +11,7 @@ from __future__ import annotations
 import ctypes
 import mmap
 import re
+import select
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -42,7 +43,8 @@ def move_to_huge_pages() -> int:
         if library.mincore(start, length, in_use) == 0 and in_use.raw.count(0) <= len(in_use) * _MOST_UNUSED:
             began = time.monotonic()
             moved += library.madvise(start, length, _MADV_COLLAPSE) == 0
-            time.sleep(_REST * (time.monotonic() - began))
+            # Not `time.sleep`, which fails under libfaketime; `mynode torture` and Jepsen use that to move clocks.
+            select.select([], [], [], _REST * max(0.0, time.monotonic() - began))
     return moved
 
 
