@@ -37,7 +37,7 @@ A command is a msgpack array that begins with a tag:
 from __future__ import annotations
 
 from itertools import chain, pairwise
-from operator import attrgetter, lt
+from operator import attrgetter
 from typing import Annotated, Final, TypeAlias, assert_never
 
 import msgpack
@@ -319,7 +319,7 @@ def decode_command(payload: bytes) -> Command:
             return TransactionCommand(
                 flat.session, flat.sequence, flat.floor, flat.view, reads, writes, flat.result, flat.parts, flat.staged
             )
-        case _FlatBatch() if _ascend(list(map(_session_of, flat.requests))):
+        case _FlatBatch() if is_ascending(list(map(_session_of, flat.requests))):
             return BatchCommand(flat.view, _read_set(*flat.reads), _writes(flat.writes), flat.requests)
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
@@ -385,15 +385,11 @@ def _writes(flat: list[bytes | None]) -> tuple[Write, ...]:
 
 def _written_keys(flat: list[bytes | None]) -> list[bytes]:
     keys = _keys(flat)
-    if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and _ascend(keys)):
+    if keys and not (keys[0] >= keyspace.CATALOG and keys[-1] < keyspace.MACHINE and is_ascending(keys)):
         raise ProtocolViolationError(
             "the command's keys are not in ascending order, or belong to the state machine itself"
         )
     return keys
-
-
-def _ascend(keys: list[bytes]) -> bool:
-    return all(map(lt, keys, keys[1:]))
 
 
 def _keys(flat: list[bytes | None]) -> list[bytes]:
