@@ -11,8 +11,10 @@ from trio_util import AsyncValue
 
 import mynode
 import mynode.trio
+from mynode.actors.raft import PATIENCE_TICKS
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import NodeId
+from mynode.base.limits import TICK_MS
 from mynode.client.client import Client
 from mynode.testing.cluster import RealCluster
 from tests.support.forked_nodes import NODES, real_cluster
@@ -20,6 +22,7 @@ from tests.support.forked_nodes import NODES, real_cluster
 pytestmark = pytest.mark.cluster
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
+AFTER_REFUSAL_S = 3 * PATIENCE_TICKS * TICK_MS / 1000
 
 
 def addresses(cluster: RealCluster, *node_ids: NodeId) -> str:
@@ -123,9 +126,9 @@ async def test_two_down_still_works_three_down_says_no_quorum(tmp_path: Path) ->
                 while any(status.leader_id for status in await cluster.statuses()):  # noqa: ASYNC110
                     await trio.sleep(0.1)
             with pytest.raises((NoQuorumError, OutcomeUnknownError), match="no quorum"):
-                await client.execute("INSERT INTO t VALUES (2, 'two of five')", timeout=3)
+                await client.execute("INSERT INTO t VALUES (2, 'two of five')", timeout=AFTER_REFUSAL_S)
             with pytest.raises((NoQuorumError, OutcomeUnknownError), match="no quorum"):
-                await client.execute("SELECT count(*) FROM t", timeout=3)
+                await client.execute("SELECT count(*) FROM t", timeout=AFTER_REFUSAL_S)
             await cluster.start(3)
             await cluster.wait_for_leader()
             await client.execute("INSERT INTO t VALUES (3, 'three again')", timeout=20)
