@@ -325,6 +325,8 @@ PAGE_CACHE_BYTES: Final = 256 * MIB
 
 WRITE_BEHIND_BYTES: Final = 2 * MIB
 """After so many bytes were written to a file, the system is told to begin writing them to the disk."""
+FREED_AT_ONCE_BYTES: Final = 4 * MIB
+"""A file is shortened in such steps. A disk can need a second to free a gigabyte, and syncs nothing meanwhile."""
 CHECKPOINT_BYTES: Final = 64 * MIB
 """A checkpoint begins after entries with this many bytes, since their changes are only in memory until then."""
 CHECKPOINT_ENTRIES: Final = 50_000

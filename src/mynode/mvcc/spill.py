@@ -280,7 +280,7 @@ class Spill:
             runs[:] = [(0, Run(blocks)) for blocks in kept if blocks]
 
     def close(self) -> None:
-        """Drop everything. Unlike the garbage collector, this pauses while the system frees the space."""
+        """Drop everything."""
         self._appended, self._runs = _Runs(), _Runs()
         self._file.free_unused()
 

@@ -381,7 +381,7 @@ class WriteSet:
                 self.spill, self._spilled = None, (0, 0)
 
     def close(self) -> None:
-        """Free the file, with pauses. Its writes are gone afterwards."""
+        """Free the file. Its writes are gone afterwards."""
         if self.spill is not None:
             self.spill.close()
             self.spill = None

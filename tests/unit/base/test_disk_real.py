@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import threading
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from mynode.base.disk import Disk, read_fully, write_fully
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DiskError, DiskFullError
+from mynode.base.limits import FREED_AT_ONCE_BYTES
 
 
 @pytest.fixture(params=["real", "memory"])
@@ -97,3 +99,33 @@ def test_a_write_of_nothing_is_no_endless_loop() -> None:
 def test_directories_are_not_listed(tmp_path: Path) -> None:
     (tmp_path / "folder").mkdir()
     assert RealDisk(tmp_path).list() == []
+
+
+def _discard_and_wait(file) -> None:
+    file.discard()
+    for thread in threading.enumerate():
+        if thread.name == f"discard {file.name}":
+            thread.join()
+
+
+def test_a_deleted_file_is_freed_in_steps_by_another_thread(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    disk, steps, ftruncate = RealDisk(tmp_path), [], os.ftruncate
+    file = disk.create("a")
+    file.truncate(3 * FREED_AT_ONCE_BYTES)
+    disk.delete("a")
+    monkeypatch.setattr(os, "ftruncate", lambda fd, to: (steps.append((to, threading.get_ident())), ftruncate(fd, to)))
+    _discard_and_wait(file)
+    assert [length for length, _ in steps] == [2 * FREED_AT_ONCE_BYTES, FREED_AT_ONCE_BYTES, 0]
+    assert threading.get_ident() not in [thread for _, thread in steps]
+    assert file.fileno() == -1
+
+
+def test_a_deleted_file_with_another_name_keeps_its_content(tmp_path: Path) -> None:
+    disk = RealDisk(tmp_path)
+    file = disk.create("a")
+    file.truncate(3 * FREED_AT_ONCE_BYTES)
+    (tmp_path / "copy").hardlink_to(tmp_path / "a")
+    disk.delete("a")
+    _discard_and_wait(file)
+    assert (tmp_path / "copy").stat().st_size == 3 * FREED_AT_ONCE_BYTES
+    assert file.fileno() == -1

@@ -145,10 +145,13 @@ class CheckpointerActor:
         engine = self._engine
         return (
             engine.applied_index - engine.durable_index >= self._checkpoint_entries
-            or engine.unwritten_bytes >= self._checkpoint_bytes
+            or self._is_much_unwritten()
             or engine.replaced_count >= _REPLACED_NODES
             or trio.current_time() - self._last_s >= CHECKPOINT_INTERVAL_S
         )
+
+    def _is_much_unwritten(self) -> bool:
+        return self._engine.unwritten_bytes >= self._checkpoint_bytes
 
     async def _next_messages(self) -> list[PagesMessage]:
         """The waiting messages; empty when it is time to check whether a checkpoint is due."""
@@ -185,7 +188,7 @@ class CheckpointerActor:
                     await self._run_blocking(checkpoint.sync)
                     synced_pages = checkpoint.pages_written
                 await trio.lowlevel.checkpoint()
-            await self._run_blocking(checkpoint.commit)
+            await self._run_blocking(lambda: checkpoint.commit(self._is_much_unwritten))
         except DiskFullError as error:
             self._warn_full("the checkpoint", error)
             return None

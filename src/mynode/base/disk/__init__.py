@@ -59,6 +59,10 @@ class File(Protocol):
         """Close the file without a sync. May be called twice."""
         ...
 
+    def discard(self) -> None:
+        """Close a deleted file that nobody else has open. Its space returns gradually. Neither waits nor raises."""
+        ...
+
 
 class Disk(Protocol):
     """A directory of files."""

@@ -171,6 +171,9 @@ class MemoryFile:
     def close(self) -> None:
         self._closed = True
 
+    def discard(self) -> None:
+        self.close()
+
     def _check(self) -> None:
         self._disk.check_power()
         if self._closed or self._power_losses != self._disk.power_losses:

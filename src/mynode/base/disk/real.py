@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import os
+import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
+from typing import Final
 
 from mynode.base.disk import disk_error, durable, read_fully, write_fully
 from mynode.base.errors import DiskError
-from mynode.base.limits import WRITE_BEHIND_BYTES
+from mynode.base.limits import FREED_AT_ONCE_BYTES, WRITE_BEHIND_BYTES
 from mynode.base.process.forks import keep_from_children
+from mynode.base.process.resting import then_rest
+
+_REST: Final = 2
+"""Between two steps of shortening a file, the disk is left to others for this many times as long."""
 
 
 @contextmanager
@@ -67,6 +73,9 @@ class RealFile:
 
     def truncate(self, length: int) -> None:
         with _typed_errors("truncate", self._name):
+            for step in range(self.size() - FREED_AT_ONCE_BYTES, length, -FREED_AT_ONCE_BYTES):
+                with then_rest(_REST):
+                    os.ftruncate(self._open_fd(), step)
             os.ftruncate(self._open_fd(), length)
 
     def sync(self) -> None:
@@ -81,6 +90,19 @@ class RealFile:
             fd, self._fd = self._fd, None
             with _typed_errors("close", self._name):
                 os.close(fd)
+
+    def discard(self) -> None:
+        with suppress(DiskError, OSError, RuntimeError):  # The last means that no thread can start.
+            status = os.fstat(self._open_fd())
+            if status.st_size > FREED_AT_ONCE_BYTES and not status.st_nlink:  # An operator may have linked it.
+                threading.Thread(target=self._free, name=f"discard {self._name}", daemon=True).start()
+                return
+        with suppress(DiskError):  # Nobody needs the content.
+            self.close()
+
+    def _free(self) -> None:
+        with suppress(DiskError), closing(self):  # Closing frees whatever is left.
+            self.truncate(0)
 
     def __del__(self) -> None:
         """When a snapshot replaces the page file, read views still use the old one. It closes with the last view."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from itertools import count
 from typing import Final
 
@@ -24,7 +24,6 @@ from mynode.base.pausing import pause_to_clean_up
 
 _PREFIX: Final = "temporary-"
 _WRITTEN_AT_ONCE_BYTES: Final = 4 * MIB
-_FREED_AT_ONCE_BYTES: Final = 16 * MIB
 
 
 class TemporaryFiles:
@@ -101,13 +100,14 @@ class BlockFile:
         self._free[_room_for(block.length)].append(block.offset)
         self._blocks -= 1
         if not self._blocks:
-            self._close()
+            self.close()
 
     def close(self) -> None:
-        """Give up all blocks at once, without a pause. Raises nothing."""
-        if self._file is not None:
-            with suppress(DiskError):  # Nobody needs the content, and the file has no name.
-                self._file.close()
+        """Give up all blocks at once. Raises nothing."""
+        file, self._file, self._end = self._file, None, 0
+        self._free.clear()
+        if file is not None:
+            file.discard()
 
     def _grow(self, room: int) -> int:
         if self._limit_bytes is not None and self._end + room > self._limit_bytes:
@@ -122,21 +122,6 @@ class BlockFile:
         if self._file is None:
             self._file = self._files.create()
         return self._file
-
-    def _close(self) -> None:
-        """Shorten the file in steps, because the system needs a tenth of a second to free a gigabyte."""
-        file, end = self._file, self._end
-        self._file, self._end = None, 0
-        self._free.clear()
-        if file is None:
-            return
-        with suppress(DiskError):  # Nobody needs the content, and the file has no name.
-            try:
-                for length in reversed(range(0, end, _FREED_AT_ONCE_BYTES)):
-                    file.truncate(length)
-                    pause_to_clean_up()
-            finally:
-                file.close()
 
 
 def _room_for(length: int) -> int:

@@ -11,13 +11,12 @@ from __future__ import annotations
 import ctypes
 import mmap
 import re
-import select
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 from mynode.base.limits import MIB
+from mynode.base.process.resting import then_rest
 
 HUGE_PAGE_BYTES: Final = 2 * MIB
 _MOST_UNUSED: Final = 1 / 16
@@ -41,10 +40,8 @@ def move_to_huge_pages() -> int:
     for start in map(ctypes.c_void_p, _starts(mappings)):
         # Either call fails if the range has been freed meanwhile, and the second if no huge page is free.
         if library.mincore(start, length, in_use) == 0 and in_use.raw.count(0) <= len(in_use) * _MOST_UNUSED:
-            began = time.monotonic()
-            moved += library.madvise(start, length, _MADV_COLLAPSE) == 0
-            # Not `time.sleep`, which fails under libfaketime; `mynode torture` and Jepsen use that to move clocks.
-            select.select([], [], [], _REST * max(0.0, time.monotonic() - began))
+            with then_rest(_REST):
+                moved += library.madvise(start, length, _MADV_COLLAPSE) == 0
     return moved
 
 

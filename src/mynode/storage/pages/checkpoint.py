@@ -92,10 +92,11 @@ class PageCheckpoint:
         with self._failing():
             self._file.sync()
 
-    def commit(self) -> None:
+    def commit(self, is_hurried: Callable[[], bool] = lambda: False) -> None:
         """Write the remaining nodes and make the checkpoint durable. Syncs twice, so do not call it in an event loop.
 
-        Raises the same errors as `write_slice`.
+        Cutting the free end off the file takes seconds for each gigabyte. Once `is_hurried`, the rest is left to the
+        next checkpoint. Raises the same errors as `write_slice`.
         """
         with self._failing():
             while next(self._slices, False):
@@ -115,7 +116,7 @@ class PageCheckpoint:
                 free_list=free_list.ref,
             )
             self._file.write_meta(meta)
-            self._file.shorten(meta.page_count)
+            self._file.shorten(meta.page_count, is_hurried)
             self._ledger.give_up(GivenUp.of(number, self._epoch, locations))
             self._state = State.DURABLE
             self._on_end(meta, [free_list])

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager
 
 from mynode.base.disk import Disk, File
 from mynode.base.errors import CorruptionError, DiskError, DiskFullError
-from mynode.base.limits import LONG_BYTES
+from mynode.base.limits import LONG_BYTES, MIB
 from mynode.base.pausing import pause_if_due
 from mynode.storage.nodes import Location, Node, Ref
 from mynode.storage.pages.format import (
@@ -34,6 +34,7 @@ from mynode.storage.pages.format import (
 
 _NEW_FILE = FILE_NAME + ".new"
 _MOST_EXPECTED_PAGES = 4
+_CUT_BYTES = 64 * MIB
 
 
 class PageFile:
@@ -174,11 +175,16 @@ class PageFile:
                 self._failure = error
             raise
 
-    def shorten(self, pages: int) -> None:
-        """Return everything after so many pages to the file system. Raises the same errors as `sync`."""
+    def shorten(self, pages: int, is_hurried: Callable[[], bool]) -> None:
+        """Return everything after so many pages to the file system, or only a part once `is_hurried`.
+
+        Raises the same errors as `sync`.
+        """
         with self._poisoned_by_failure():
-            if self._file.size() > pages * PAGE_BYTES:
-                self._file.truncate(pages * PAGE_BYTES)
+            for length in reversed(range(pages * PAGE_BYTES, self._file.size(), _CUT_BYTES)):
+                self._file.truncate(length)
+                if is_hurried():
+                    return
 
     def sync(self) -> None:
         """Make all writes durable. Raises `DiskError`; the file cannot be written any more then."""

@@ -389,8 +389,10 @@ def _fit(segment: SegmentIndex, start: int, stop: int, max_bytes: int) -> tuple[
 
 def _delete_durably(disk: Disk, name: str) -> None:
     """Delete one segment, for good. Without the sync, a power loss could bring it back while a newer one is gone."""
+    file = disk.open(name)
     disk.delete(name)
     disk.sync_directory()
+    file.discard()
 
 
 def _create_segment(
