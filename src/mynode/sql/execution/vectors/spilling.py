@@ -11,6 +11,7 @@ from typing import Final
 
 import numpy as np
 
+from mynode.base.limits import KIB
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.spool import Spool
@@ -110,9 +111,10 @@ def merged(results: Iterable[Iterable[Batch]], memory: Memory) -> Iterator[Batch
         spools = []
         for batches in results:
             spools.append(_spool(memory, stack))
-            for batch in batches:
-                for start in range(0, len(batch), _MERGED_ROWS):
-                    spools[-1].add([batch.take(np.arange(start, min(start + _MERGED_ROWS, len(batch)))).compact()])
+            for batch in map(Batch.compact, batches):
+                step = _merged_rows(batch)
+                for start in range(0, len(batch), step):
+                    spools[-1].add([batch.take(np.arange(start, min(start + step, len(batch)))).compact()])
         streams = [iter(spool) for spool in spools if spool]
         heads = [next(stream) for stream in streams]
         while heads:
@@ -122,7 +124,7 @@ def merged(results: Iterable[Iterable[Batch]], memory: Memory) -> Iterator[Batch
             found = joined([head.take(np.arange(cut)) for head, cut in zip(heads, cuts, strict=True) if cut])
             yield found.take(np.argsort(_numbers(found), kind="stable"))
             rests = [
-                head.take(np.arange(cut, len(head))) if cut < len(head) else None
+                head.take(np.arange(cut, len(head))).compact() if cut < len(head) else None
                 for head, cut in zip(heads, cuts, strict=True)
             ]
             pairs = [(stream, _refilled(rest, stream)) for stream, rest in zip(streams, rests, strict=True)]
@@ -130,11 +132,18 @@ def merged(results: Iterable[Iterable[Batch]], memory: Memory) -> Iterator[Batch
 
 
 _MERGED_ROWS: Final = 4_096
+_MERGED_BYTES: Final = 256 * KIB
+"""A merge holds about so much of each result."""
+
+
+def _merged_rows(batch: Batch) -> int:
+    """How many rows like those of this `compact` batch a merge holds of each result."""
+    return max(1, min(_MERGED_ROWS, len(batch) * _MERGED_BYTES // max(1, batch.size_bytes)))
 
 
 def _refilled(rest: Batch | None, stream: Iterator[Batch]) -> Batch | None:
     """The rest with more rows if it is short, so that each round of the merge gets far."""
-    if rest is not None and len(rest) >= _MERGED_ROWS // 2:
+    if rest is not None and 2 * len(rest) >= _merged_rows(rest):
         return rest
     parts = [part for part in (rest, next(stream, None)) if part is not None]
     return joined(parts) if parts else None
