@@ -63,7 +63,7 @@ STAGED_PART_BYTES: Final = 60 * KIB
 STAGED_ENTRY_WRITES: Final = 16_384
 STAGED_ENTRY_BYTES: Final = 768 * KIB
 """An entry with staged writes is full when it has so many."""
-FOLDED_LEAVES: Final = 64
+FOLDED_LEAVES: Final = 40
 """About how many existing leaves an entry may change that folds several parts."""
 MAX_STORED_RESULT_BYTES: Final = 1 * MIB
 """Up to this size, the rows that a writing statement returns are replicated, so that a retry gets the same result."""
@@ -240,8 +240,8 @@ IDLE_HOLD_S: Final = 3_600
 """A transaction keeps what it needs from being collected, unless its client has been silent for this long."""
 COLLECT_INTERVAL_S: Final = 5
 """How often the leader looks for garbage."""
-COLLECT_STEP_LEAVES: Final = 256
-"""The leaves that one step of collection or compaction reads or drops."""
+COLLECT_STEP_LEAVES: Final = 64
+"""The leaves that one step of collection reads or drops."""
 
 # --- memory ---------------------------------------------------------------------------------------------------------
 MIN_MEMORY_BYTES: Final = 256 * MIB

@@ -30,7 +30,7 @@ from mynode.machine.outcomes import Committed
 from mynode.machine.staging import next_fold, unpublished
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import horizon, version_at
-from mynode.mvcc.overlay import OverlaidTree
+from mynode.mvcc.overlay import OverlaidTree, without_overlays
 from mynode.mvcc.retention import retention_of, watermark
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import LeaderChange, Role
@@ -74,6 +74,7 @@ class CollectorActor:
         self._now_ms = now_ms
         self._woken = trio.Event()
         self._silent_since: dict[NodeId, float] = {}
+        self._next_to_fold: tuple[Version, tuple[bytes, bytes, int]] | None = None
         self._own_entries = 0
         self._other_entries = -1
         self._staged_since: dict[tuple[int, Version], float] = {}
@@ -111,6 +112,8 @@ class CollectorActor:
             return
         if not retention_of(self._access.newest_view.tree).since:
             await self._propose(CollectCommand(Collection(0)))
+        if self._is_being_folded():
+            return
         await self.fold(self._access.newest_view)
         await self._give_up_staged()
         others = self._access.newest_view.version - self._own_entries
@@ -127,6 +130,15 @@ class CollectorActor:
             if reached < expired or reached >= self._tombstones_from:
                 return
         self._swept = expired
+
+    def _is_being_folded(self) -> bool:
+        """Whether somebody has published or folded since the last look. A second folder would double all waits."""
+        tree, before = self._access.newest_view.tree, self._next_to_fold
+        self._next_to_fold = None
+        if isinstance(tree, OverlaidTree):
+            oldest = tree.overlays[0]
+            self._next_to_fold = oldest.version, oldest.next_parts(without_overlays(tree), 1)[0]
+        return self._next_to_fold not in (None, before)
 
     async def fold(self, view: ReadView) -> ReadView:
         """This view, or the first later one that has no overlays. Any node can call it."""

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from itertools import islice, repeat
 from typing import Final
 
-from mynode.base.limits import COLLECT_STEP_LEAVES, MIB
+from mynode.base.limits import MIB
 from mynode.storage.nodes import Location
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES, page_of
@@ -32,6 +32,7 @@ _PASSES: Final = 4
 """A long value may find no gap that is long enough until the pass before has emptied the pages around it."""
 _SETTLING_CHECKPOINTS: Final = 5
 """Three, until what the first gives up is free; two more for their free lists, which may be at the end of the file."""
+_STEP_LEAVES: Final = 32
 _DIRTY_BYTES: Final = 8 * MIB
 
 
@@ -64,9 +65,9 @@ def _move_down(engine: PageEngine, low: bytes, end: int) -> bytes | None:
     def is_misplaced(location: Location) -> bool:
         return page_of(location.ref) + location.pages > end
 
-    lows = [key for key, _ in islice(engine.tree.leaf_slots(low, None), COLLECT_STEP_LEAVES + 1)]
+    lows = [key for key, _ in islice(engine.tree.leaf_slots(low, None), _STEP_LEAVES + 1)]
     editor = engine.tree.edit()
-    pages = sum(editor.rewrite(key, is_misplaced) for key in lows[:COLLECT_STEP_LEAVES])
+    pages = sum(editor.rewrite(key, is_misplaced) for key in lows[:_STEP_LEAVES])
     if editor.root is not engine.tree.root:
         engine.adopt(editor.commit(), engine.applied.index, engine.applied.term, written_bytes=pages * PAGE_BYTES)
-    return lows[-1] if len(lows) > COLLECT_STEP_LEAVES else None
+    return lows[-1] if len(lows) > _STEP_LEAVES else None
