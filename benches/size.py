@@ -16,17 +16,18 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any, Final
 from urllib.request import urlopen
 
 import psycopg
-from tpch import connected, postgres
+from psycopg.conninfo import make_conninfo
+from tpch import Server, connected, postgres
 
 from mynode.testing.cluster import free_addresses
 
@@ -41,6 +42,7 @@ WORK: Final = {
     "CREATE TABLE AS": "CREATE TABLE copied AS SELECT * FROM t",
     "change of type": "ALTER TABLE copied ALTER k TYPE BIGINT USING k + 1",
     "DELETE": "DELETE FROM t",
+    "VACUUM FULL": "VACUUM FULL",
 }
 CHECKS: Final = {
     "COPY": "SELECT count(*) = {rows} FROM t",
@@ -48,6 +50,7 @@ CHECKS: Final = {
     "CREATE TABLE AS": "SELECT count(*) = {rows} FROM copied",
     "DELETE": "SELECT count(*) = 0 FROM t",
 }
+BYSTANDER: Final = "SELECT v FROM other WHERE id = %s", "UPDATE other SET v = v + 1 WHERE id = %s"
 Connection = psycopg.Connection[Any]
 
 
@@ -73,26 +76,47 @@ def perform(connection: Connection, name: str, rows: int, width: int) -> None:
 
 
 @contextmanager
-def bystanders(urls: Sequence[str], pause_s: float) -> Iterator[list[float]]:
-    """Yields a list that gets the duration of each of their statements."""
+def timed(lists: Sequence[Sequence[Callable[[], object]]], pause_s: float) -> Iterator[list[float]]:
+    """Repeats each list of calls in a thread of its own. Yields a list that gets the duration of each call."""
     waits, done = [0.0], threading.Event()
 
-    def stand_by(number: int, url: str) -> None:
-        with connected(url) as connection:
-            while not done.wait(pause_s):
-                for sql in ("SELECT v FROM other WHERE id = %s", "UPDATE other SET v = v + 1 WHERE id = %s"):
-                    began = time.monotonic()
-                    connection.execute(sql, (number,))
-                    waits.append(time.monotonic() - began)
+    def repeat(calls: Sequence[Callable[[], object]]) -> None:
+        while not done.wait(pause_s):
+            for call in calls:
+                began = time.monotonic()
+                call()
+                waits.append(time.monotonic() - began)
 
-    with ThreadPoolExecutor(len(urls)) as pool:
-        running = [pool.submit(stand_by, *each) for each in enumerate(urls)]
+    with ThreadPoolExecutor(len(lists)) as pool:
+        running = [pool.submit(repeat, each) for each in lists]
         try:
             yield waits
         finally:
             done.set()
         for each in running:
             each.result()
+
+
+@contextmanager
+def bystanders(urls: Sequence[str], pause_s: float) -> Iterator[list[float]]:
+    """Yields a list that gets the duration of each of their statements."""
+    with ExitStack() as stack:
+        connections = enumerate([stack.enter_context(connected(url)) for url in urls])
+        calls = [[partial(each.execute, sql, (number,)) for sql in BYSTANDER] for number, each in connections]
+        yield stack.enter_context(timed(calls, pause_s))
+
+
+@contextmanager
+def bare_syncs() -> Iterator[list[float]]:
+    """Yields a list that gets the time in which the nodes' disk stores one byte. No write can be faster."""
+    with TemporaryFile() as file:
+
+        def sync() -> None:
+            os.pwrite(file.fileno(), b".", 0)
+            os.fdatasync(file.fileno())
+
+        with timed([[sync]], 0.05) as waits:
+            yield waits
 
 
 @contextmanager
@@ -123,31 +147,38 @@ def term(port: int) -> int:
         return int(json.load(response)["term"])
 
 
+def beside(server: Server, name: str, rows: int, options: argparse.Namespace) -> str:
+    """PostgreSQL's CPU time for the work, and the longest wait of as many bystanders."""
+    url = make_conninfo(options.postgres, dbname=server.connection.info.dbname)
+    with bystanders([url] * options.nodes, options.pause) as waits:
+        used_s, _ = server.measure(partial(perform, name=name, rows=rows, width=options.width))
+    server.connection.execute("CHECKPOINT")  # Or its writes would disturb the next measurement.
+    return f"{used_s:.1f} | {1000 * max(waits):.0f}"
+
+
 def measure(rows: int, options: argparse.Namespace) -> bool:
     with ExitStack() as stack:
         ports, pids = stack.enter_context(nodes(options))
         own = stack.enter_context(connected(url_of(ports[0])))
         other = stack.enter_context(postgres(options.postgres)) if options.postgres else None
         for connection in [own] + ([other.connection] if other else []):
+            connection.execute("CREATE TABLE other (id INT PRIMARY KEY, v INT)")
+            connection.execute("INSERT INTO other SELECT generate_series(0, 8), 0")
             connection.execute("CREATE TABLE t (id INT NOT NULL, k INT, u INT, amount NUMERIC(10, 2), note TEXT)")
             connection.execute(f"SET default_transaction_isolation = '{options.isolation}'")
-        own.execute("CREATE TABLE other (id INT PRIMARY KEY, v INT); INSERT INTO other SELECT generate_series(0, 8), 0")
         first_term, is_right = term(ports[0]), True
-        print(f"\n| {rows:,} rows | seconds | CPU of all nodes | PostgreSQL's CPU | peak MiB | longest wait, ms |")
-        print("|---|--:|--:|--:|--:|--:|")
+        print(f"\n| {rows:,} rows | seconds | CPU seconds | MiB | wait, ms | bare sync, ms | PostgreSQL: CPU | wait |")
+        print("|---|--:|--:|--:|--:|--:|--:|--:|")
         for name in options.work:
             list(map(take_peak_mib, pids))
-            with bystanders(list(map(url_of, ports)), options.pause) as waits:
+            with bystanders(list(map(url_of, ports)), options.pause) as waits, bare_syncs() as syncs:
                 began_s, before_s = time.monotonic(), cpu_s(pids)
                 perform(own, name, rows, options.width)
                 took_s, used_s = time.monotonic() - began_s, cpu_s(pids) - before_s
             peak = max(map(take_peak_mib, pids))
-            theirs = (
-                ""
-                if other is None
-                else f"{other.measure(partial(perform, name=name, rows=rows, width=options.width))[0]:.1f}"
-            )
-            print(f"| {name} | {took_s:.1f} | {used_s:.1f} | {theirs} | {peak} | {1000 * max(waits):.0f} |", flush=True)
+            mine = f"{took_s:.1f} | {used_s:.1f} | {peak} | {1000 * max(waits):.0f} | {1000 * max(syncs):.0f}"
+            theirs = " | " if other is None else beside(other, name, rows, options)
+            print(f"| {name} | {mine} | {theirs} |", flush=True)
             if name in CHECKS and own.execute(CHECKS[name].format(rows=rows)).fetchone() != (True,):
                 print(f"wrong result after {name}")
                 is_right = False
