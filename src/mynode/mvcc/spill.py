@@ -13,7 +13,7 @@ such rows do not even wait in memory: they are *appended*. A block is a `chunks.
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, groupby, takewhile
@@ -103,14 +103,20 @@ class _Block:
 
 
 class Run:
-    """Blocks in the order of their keys, none of which overlap."""
+    """Blocks in the order of their keys, none of which overlap. `counts` has the number of writes to each table."""
 
-    __slots__ = ("blocks", "count", "lasts")
+    __slots__ = ("blocks", "count", "counts", "lasts")
 
     def __init__(self, blocks: list[_Block]) -> None:
         self.blocks = blocks
         self.lasts = [block.last for block in blocks]
-        self.count = sum([block.count for block in blocks])
+        self.counts: dict[bytes, int] = {}
+        start = 0
+        while start < len(blocks):
+            table = self.lasts[start][:TABLE_BYTES]
+            end = bisect_right(self.lasts, table, start, key=itemgetter(slice(TABLE_BYTES)))
+            self.counts[table], start = sum(map(attrgetter("count"), blocks[start:end])), end
+        self.count = sum(self.counts.values())
 
     def places(self, low: bytes, high: bytes | None) -> range:
         """The ordinals of the blocks that may have keys of the range."""
@@ -255,8 +261,8 @@ class Spill:
         """At most how many keys with each table's prefix were written after the savepoint."""
         counts: Counter[bytes] = Counter()
         for savepoints, run in self.runs:
-            for block in run.blocks if savepoints > since else ():
-                counts[block.first[:TABLE_BYTES]] += block.count
+            if savepoints > since:
+                counts.update(run.counts)
         return counts
 
     def has_writes_since(self, savepoint: int) -> bool:
@@ -278,11 +284,6 @@ class Spill:
         for runs in (self._appended, self._runs):
             kept = [[block for block in run.blocks if not block.first.startswith(table)] for _, run in runs]
             runs[:] = [(0, Run(blocks)) for blocks in kept if blocks]
-
-    def close(self) -> None:
-        """Drop everything."""
-        self._appended, self._runs = _Runs(), _Runs()
-        self._file.free_unused()
 
     def merge(self) -> None:
         """Merge runs of similar size that no savepoint separates, as long as there are enough of them."""

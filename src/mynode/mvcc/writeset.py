@@ -382,9 +382,7 @@ class WriteSet:
 
     def close(self) -> None:
         """Free the file. Its writes are gone afterwards."""
-        if self.spill is not None:
-            self.spill.close()
-            self.spill = None
+        self.spill = None
 
     def in_order(self) -> tuple[Write, ...]:
         """All writes in key order, as a command carries them. There must be none in the file."""

@@ -97,6 +97,7 @@ class BlockFile:
 
     def free(self, block: Block) -> None:
         """Give up a block. Raises nothing, so that it can be used in any `finally`."""
+        pause_to_clean_up()
         self._free[_room_for(block.length)].append(block.offset)
         self._blocks -= 1
         if not self._blocks:
