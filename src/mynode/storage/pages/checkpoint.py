@@ -101,10 +101,10 @@ class PageCheckpoint:
         with self._failing():
             while next(self._slices, False):
                 pass
-            given_up = [item if isinstance(item, Location) else item.location for item in self._replaced]
-            locations = [location for location in given_up if location is not None]
+            locations = [item if isinstance(item, Location) else item.location for item in self._replaced]
             number = self._durable.checkpoint + 1
-            page, content = self._ledger.make_free_list(locations)
+            given_up = GivenUp.of(number, self._epoch, [location for location in locations if location is not None])
+            page, content = self._ledger.make_free_list(given_up)
             free_list = self._write_at(page, Kind.FREE_LIST, content)
             self._file.sync()
             meta = Meta(
@@ -117,7 +117,7 @@ class PageCheckpoint:
             )
             self._file.write_meta(meta)
             self._file.shorten(meta.page_count, is_hurried)
-            self._ledger.give_up(GivenUp.of(number, self._epoch, locations))
+            self._ledger.give_up(given_up)
             self._state = State.DURABLE
             self._on_end(meta, [free_list])
 

@@ -58,8 +58,9 @@ from __future__ import annotations
 
 import struct
 from bisect import bisect_left
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Sequence
 from enum import IntEnum
+from itertools import chain, islice
 from operator import itemgetter
 from typing import Any, Final
 
@@ -86,6 +87,7 @@ from mynode.storage.nodes import (
 
 FORMAT_VERSION: Final = 2
 FILE_NAME: Final = "tree.pages"
+_EXTENTS_AT_ONCE: Final = 4_096
 PAGE_BYTES: Final = 4 * 1024
 META_PAGES: Final = 2
 
@@ -369,11 +371,29 @@ def free_list_pages(extents: int) -> int:
     return pages_of(16 + 10 * extents)
 
 
-def encode_free_list(free: Iterable[Extent], given_up: Iterable[Extent], pages: int) -> bytes:
+class EncodedExtents(Frozen):
+    """Extents as a part of a free list: the first page and the length of each, in msgpack."""
+
+    count: int
+    numbers: bytes
+
+
+def encode_extents(extents: Iterable[Extent]) -> list[EncodedExtents]:
+    """In parts, so that no call keeps the interpreter from other threads for long."""
+    parts, rest = [], iter(extents)
+    while numbers := list(chain.from_iterable(islice(rest, _EXTENTS_AT_ONCE))):
+        head = msgpack.Packer().pack_array_header(len(numbers))
+        parts.append(EncodedExtents(len(numbers) // 2, msgpack.packb(numbers)[len(head) :]))
+    return parts
+
+
+def encode_free_list(free: Sequence[EncodedExtents], given_up: Sequence[EncodedExtents], pages: int) -> bytes:
     """The content of a free list, padded to take `pages` pages."""
-    lists = [[number for extent in extents for number in extent] for extents in (free, given_up)]
-    content: bytes = msgpack.packb(lists)
-    return content.ljust((pages - 1) * PAGE_BYTES, b"\0")
+    header = msgpack.Packer().pack_array_header
+    pieces = [header(2)]
+    for parts in (free, given_up):
+        pieces += header(2 * sum([part.count for part in parts])), *[part.numbers for part in parts]
+    return b"".join(pieces).ljust((pages - 1) * PAGE_BYTES, b"\0")
 
 
 def decode_free_list(content: bytes, page: int) -> tuple[list[Extent], list[Extent]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from mynode.base.invariant import invariant
 from mynode.storage.pages.format import Extent
@@ -32,6 +32,9 @@ class FreeSpace:
 
     def __len__(self) -> int:
         return len(self._length_at)
+
+    def __iter__(self) -> Iterator[Extent]:
+        return iter(self._length_at.items())
 
     def extents(self) -> list[Extent]:
         """All free extents, in the order of the file."""

@@ -11,7 +11,9 @@ from mynode.storage.nodes import Location
 from mynode.storage.pages.cache import NodeCache
 from mynode.storage.pages.format import (
     META_PAGES,
+    EncodedExtents,
     Extent,
+    encode_extents,
     encode_free_list,
     extent_of,
     free_list_pages,
@@ -23,17 +25,22 @@ _LOCATIONS_PER_STEP = 256
 
 
 class GivenUp(Frozen):
-    """The locations that `checkpoint` no longer reaches. Living trees of epochs up to `epoch` may still reach them."""
+    """The locations that `checkpoint` no longer reaches. Living trees of epochs up to `epoch` may still reach them.
+
+    While a long statement holds such a tree, every checkpoint lists them again. So they are `encoded` only once.
+    """
 
     checkpoint: int
     epoch: int
     locations: list[Location]
     pages: int
+    encoded: list[EncodedExtents]
 
     @classmethod
     def of(cls, checkpoint: int, epoch: int, locations: list[Location]) -> GivenUp:
-        """Counts the pages."""
-        return cls(checkpoint, epoch, locations, sum(location.pages for location in locations))
+        """Counts and encodes the pages."""
+        pages = sum(location.pages for location in locations)
+        return cls(checkpoint, epoch, locations, pages, encode_extents(map(extent_of, locations)))
 
 
 class PageLedger:
@@ -90,16 +97,17 @@ class PageLedger:
             waiting.popleft()
         self.space.trim()
 
-    def make_free_list(self, given_up: list[Location]) -> tuple[int, bytes]:
+    def make_free_list(self, given_up: GivenUp) -> tuple[int, bytes]:
         """Allocate and encode the free list of a checkpoint that gives up `given_up`; returns its page and content.
 
         Pages held only by read views are listed as free: after a restart there are no read views.
         """
-        waiting = [extent_of(location) for item in self._waiting for location in item.locations]
-        pages = free_list_pages(len(self.space) + 1 + len(waiting) + len(given_up))
+        waiting = [part for item in self._waiting for part in item.encoded]
+        listed = sum([part.count for part in waiting])
+        invariant(listed == sum([len(item.locations) for item in self._waiting]), "no reclaim is half done")
+        pages = free_list_pages(len(self.space) + 1 + listed + len(given_up.locations))
         page = self.space.allocate(pages)
-        free = self.space.extents() + waiting
-        return page, encode_free_list(free, [extent_of(location) for location in given_up], pages)
+        return page, encode_free_list(encode_extents(self.space) + waiting, given_up.encoded, pages)
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if a page is free or given up twice."""

@@ -7,6 +7,7 @@ from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskError
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.compaction import THOROUGH, compact
+from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.pages.sizes import stored_bytes
 from tests.support.page_engine import assert_sound, state_of
 
@@ -49,6 +50,21 @@ def test_the_file_shrinks_to_what_its_records_take():
     assert engine.file_bytes() < 1.25 * stored_bytes(engine.tree, b"b", b"c") < 450_000
     assert stored_bytes(engine.tree, b"a", b"b") == 0
     assert state_of(PageEngine.open(disk).tree) == expected
+    assert_sound(disk)
+
+
+def test_a_hurried_checkpoint_leaves_the_rest_of_the_free_end_to_the_next(monkeypatch):
+    monkeypatch.setattr("mynode.storage.pages.page_file._CUT_BYTES", 10_000)
+    disk = loaded().copy()
+    engine = PageEngine.open(disk)
+    engine.checkpoint(force=True)
+    needed, expected = engine.file_bytes(), state_of(engine.tree)
+    disk.open(FILE_NAME).truncate(needed + 100_000)
+    engine.begin_checkpoint(force=True).commit(is_hurried=lambda: True)
+    assert needed + 90_000 <= engine.file_bytes() < needed + 100_000
+    assert state_of(PageEngine.open(disk.copy()).tree) == expected
+    engine.checkpoint(force=True)
+    assert engine.file_bytes() < needed + 20_000
     assert_sound(disk)
 
 

@@ -17,6 +17,7 @@ from mynode.storage.pages.format import (
     decode_meta,
     decode_node,
     decode_run,
+    encode_extents,
     encode_free_list,
     encode_inner,
     encode_leaf,
@@ -88,6 +89,6 @@ def test_a_free_list_takes_the_pages_that_were_reckoned(extents: int) -> None:
     for scale in (1, 1 << 20):
         free = [(scale * number, 1) for number in range(1, extents + 1)]
         pages = free_list_pages(len(free) + 1)
-        content = encode_free_list(free, [(5, 700)], pages)
+        content = encode_free_list(encode_extents(free), encode_extents([(5, 700)]), pages)
         assert pages_of(len(content)) == pages
         assert decode_free_list(content, 3) == (free, [(5, 700)])
