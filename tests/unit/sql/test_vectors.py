@@ -4,12 +4,16 @@ import subprocess
 import sys
 from collections import Counter
 
+import numpy as np
 import pytest
 
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
+from mynode.sql.execution.context import Memory
 from mynode.sql.execution.vectors import scan
+from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Objects
+from mynode.sql.execution.vectors.spilling import NUMBER, merged
 from mynode.values.compare import exact
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
@@ -125,6 +129,17 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
             with spilling(1_000) as disk:
                 assert answer(database, sql) == expected
             assert not disk.open_files
+
+
+def test_a_merge_holds_few_wide_rows():
+    def result(first):
+        texts = Objects.of([f"{number:020000}" for number in range(first, 100, 2)])
+        yield Batch(50, {NUMBER: Numbers.of(Kind.INTEGER, np.arange(first, 100, 2)), 0: texts})
+
+    with spilling(1_000):
+        batches = list(merged(map(result, (0, 1)), Memory()))
+    assert [int(text) for batch in batches for text in batch[0].to_list()] == list(range(100))
+    assert max(map(len, batches)) < 40
 
 
 @pytest.mark.parametrize("sql", LOOKUPS)

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 
 from mynode.base.limits import KIB
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Ordinals, enlarged, joined
@@ -23,7 +23,9 @@ NUMBER: Final = -1
 """The id of the column with the row's number."""
 HELD_ROWS: Final = 2**20
 """An operator holds no more rows than this, whatever `work_mem` is, because sorting them takes a tenth of a second."""
-_PARTITIONS: Final = 16
+_PARTITIONS: Final = 16, 64
+_PARTITION_BYTES: Final = 512 * KIB
+"""The fewest and the most partitions. Each gets this much of `work_mem`. With more, rows are seldom spread twice."""
 _DEEPEST: Final = 3
 """How often rows are spread. If a partition is still too large, it has few keys, and stays in memory."""
 
@@ -90,9 +92,11 @@ def spread(
     batches: Iterable[Batch], keys: dict[int, SqlType], depth: int, memory: Memory, stack: ExitStack
 ) -> list[Spool[Batch]]:
     """Spools in which rows with equal values in the key columns are together. They are closed with the stack."""
-    spools = [_spool(memory, stack) for _ in range(_PARTITIONS)]
+    fewest, most = _PARTITIONS
+    count = fewest if depth else max(fewest, min(most, memory.work_bytes // _PARTITION_BYTES))
+    spools = [_spool(memory, stack) for _ in range(count)]
     for batch in enlarged(batches, rows=2**15):
-        partitions = hashes([batch[id_] for id_ in keys], list(keys.values()), depth) % _PARTITIONS
+        partitions = hashes([batch[id_] for id_ in keys], list(keys.values()), depth) % count
         for number, spool in enumerate(spools):
             pause_if_due()
             if part := batch.where(partitions == number):
@@ -125,13 +129,15 @@ def merged(results: Iterable[Iterable[Batch]], memory: Memory) -> Iterator[Batch
             yield found.take(np.argsort(_numbers(found), kind="stable"))
             rests = [
                 head.take(np.arange(cut, len(head))).compact() if cut < len(head) else None
-                for head, cut in zip(heads, cuts, strict=True)
+                for head, cut in with_pauses(zip(heads, cuts, strict=True))
             ]
-            pairs = [(stream, _refilled(rest, stream)) for stream, rest in zip(streams, rests, strict=True)]
+            pairs = [
+                (stream, _refilled(rest, stream)) for stream, rest in with_pauses(zip(streams, rests, strict=True))
+            ]
             streams, heads = [stream for stream, head in pairs if head], [head for _, head in pairs if head]
 
 
-_MERGED_ROWS: Final = 4_096
+_MERGED_ROWS: Final = 2_048
 _MERGED_BYTES: Final = 256 * KIB
 """A merge holds about so much of each result."""
 
