@@ -30,6 +30,7 @@ continues alone and finishes, and the others follow one by one. A statement that
 
 from __future__ import annotations
 
+import gc
 from collections import deque
 from collections.abc import Callable
 from math import inf
@@ -55,6 +56,10 @@ LEAP_BYTES: Final = 16 * MIB
 LEAPS_AHEAD: Final = 3
 """After growing by this much in one turn, the process needs room to do that again so many times."""
 FEW_TURNS: Final = 3
+COLLECTION_TURNS: Final = 64
+"""Python collects young objects when there are more objects than before. A scan that replaces the content of a cache
+frees as many as it creates, so the next collection would visit the whole cache. Statements collect after so many turns.
+"""
 LOOKS: Final = 3
 """How often the event loop serves the network between two turns. Most short statements need this many rounds."""
 
@@ -164,6 +169,8 @@ class Turns:
         self._look()
         seat.grown_bytes = max(0, seat.grown_bytes + self._taken_bytes - before_bytes)
         seat.turns += 1
+        if not seat.turns % COLLECTION_TURNS and gc.isenabled():
+            gc.collect(0)
         self._away.discard(seat)
         if self._turn in (None, seat) and self._taken_bytes < self._short_bytes and not (self._few or self._many):
             self._turn = seat
