@@ -45,7 +45,7 @@ KEYS: Final = {
     "lineitem": "l_orderkey, l_linenumber",
 }
 INDEXES: Final = ("lineitem (l_partkey, l_suppkey)", "orders (o_custkey)")
-ROWS_PER_COPY: Final = 50_000
+ROWS_PER_WRITE: Final = 1_000
 COMPARED_ROWS: Final = 50_000
 START_S: Final = 120
 
@@ -130,8 +130,8 @@ def connected(url: str) -> psycopg.Connection[Any]:
 
 
 def copy_in(table: str, lines: Iterator[bytes], connection: psycopg.Connection[Any]) -> None:
-    while part := b"".join(islice(lines, ROWS_PER_COPY)):
-        with connection.cursor().copy(f"COPY {table} FROM STDIN (FORMAT csv)") as copy:
+    with connection.cursor().copy(f"COPY {table} FROM STDIN (FORMAT csv)") as copy:
+        while part := b"".join(islice(lines, ROWS_PER_WRITE)):
             copy.write(part)
 
 

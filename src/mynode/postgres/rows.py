@@ -6,14 +6,16 @@ each byte (Latin-1), because numbers, dates and ASCII texts need no conversion t
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from datetime import date
 from decimal import Decimal
-from functools import lru_cache
+from functools import partial, reduce
 from itertools import repeat
 from operator import add, countOf
 from struct import Struct
 from typing import Any, Final
+
+from msgspec import json
 
 from mynode.postgres.formats import Encode, Padded, text_of
 from mynode.session.api import Row
@@ -36,7 +38,6 @@ class _Lengths(dict[int, str]):
 
 
 _length: Final = _Lengths().__getitem__
-_date: Final = lru_cache(4_096)(date.isoformat)
 _PLAIN: Final = frozenset((int, str, Decimal, date))
 
 
@@ -62,7 +63,7 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
 def _by_column(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
     count, step = len(encoders), 1 + 2 * len(encoders)
     pieces = [""] * (step * len(rows))
-    totals: Iterable[int] = repeat(4 * count + 6)
+    fixed, uneven = 4 * count + 6, []
     for at, encode, values in zip(range(1, step, 2), encoders, zip(*rows, strict=True), strict=True):
         texts = _plain(encode, values)
         if texts is not None:
@@ -71,12 +72,15 @@ def _by_column(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
             found = column_texts(encode, values)
             texts = [text or "" for text in found]
             sizes, lengths = list(map(len, texts)), [-1 if text is None else len(text) for text in found]
-        is_even = lengths.count(lengths[0]) == len(lengths)
-        pieces[at::step] = [_length(lengths[0])] * len(rows) if is_even else map(_length, lengths)
+        if lengths.count(lengths[0]) == len(lengths):
+            pieces[at::step] = [_length(lengths[0])] * len(rows)
+            fixed += sizes[0]
+        else:
+            pieces[at::step] = map(_length, lengths)
+            uneven.append(sizes)
         pieces[at + 1 :: step] = texts
-        totals = map(add, totals, sizes)
-    totals = list(totals)
-    heads = {total: _HEAD(b"D", total, count).decode("latin-1") for total in set(totals)}
+    totals = list(reduce(partial(map, add), uneven)) if uneven else [0] * len(rows)
+    heads = {total: _HEAD(b"D", fixed + total, count).decode("latin-1") for total in set(totals)}
     pieces[::step] = map(heads.__getitem__, totals)
     return "".join(pieces).encode("latin-1")
 
@@ -106,6 +110,8 @@ def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
     if kind is str:
         return values if "".join(values).isascii() else None
     if kind is int:
-        return ("%d " * len(values) % tuple(values)).split()
-    texts = list(map(str if kind is Decimal else _date, values))
+        return json.encode(values)[1:-1].decode().split(",")
+    if kind is date:
+        return json.encode(values)[2:-2].decode().split('","')
+    texts = list(map(str, values))
     return None if "E" in "".join(texts) else texts  # SQL writes no exponents.

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from decimal import Decimal
 from itertools import chain
 from operator import itemgetter, methodcaller
 from typing import Final
@@ -25,7 +27,7 @@ from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes, value_bytes
-from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType
+from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType, Value
 
 _size_of: Final = methodcaller("__sizeof__")
 
@@ -155,8 +157,11 @@ def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
 
 
 def _size(rows: list[Row], long: list[int]) -> int:
-    size = 0
-    for ordinal in long:
-        values = list(map(itemgetter(ordinal), rows))
-        size += sum(map(value_bytes if tuple in map(type, values) else _size_of, values))
-    return size
+    return sum([_column_size(list(filter(None, map(itemgetter(ordinal), rows)))) for ordinal in long])
+
+
+def _column_size(values: list[Value]) -> int:
+    if values and (kind := type(values[0])) in (str, bytes, Decimal):
+        with suppress(TypeError):  # They have several types.
+            return sum(map(kind.__sizeof__, values))
+    return sum(map(value_bytes if tuple in map(type, values) else _size_of, values))
