@@ -7,6 +7,7 @@ import trio
 
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError, QueryCanceledError
+from mynode.base.limits import COLLECT_INTERVAL_S
 from mynode.base.sql_errors import ForeignKeyViolationError, UniqueViolationError
 from mynode.machine.commands import FoldCommand, StageCommand, TransactionCommand
 from mynode.mvcc import keyspace
@@ -191,6 +192,22 @@ async def test_a_node_that_dies_while_it_stages_leaves_nothing(autojump_clock, m
         await trio.sleep(40)
         assert await other.execute(TOTALS) == [(0, None)]
         assert not staged_records(cluster)
+
+
+async def test_the_leader_does_not_fold_beside_a_session_that_makes_progress(autojump_clock, monkeypatch):
+    async with three_nodes() as (cluster, one, _):
+        leader = await cluster.leader()
+        by_leader = at_proposal(monkeypatch, cluster.nodes[leader], FoldCommand, 1)
+        access = cluster.nodes[leader % 3 + 1]._access
+        propose = access.propose
+
+        async def slowly(*arguments):
+            await trio.sleep(COLLECT_INTERVAL_S / 2)
+            return await propose(*arguments)
+
+        monkeypatch.setattr(access, "propose", slowly)
+        await one.execute(LOAD)
+        assert not by_leader.is_set()
 
 
 async def test_the_leader_folds_what_a_dead_node_has_committed(autojump_clock, monkeypatch):
