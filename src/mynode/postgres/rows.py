@@ -6,10 +6,9 @@ each byte (Latin-1), because numbers, dates and ASCII texts need no conversion t
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import date
 from decimal import Decimal
-from functools import partial, reduce
 from itertools import repeat
 from operator import add, countOf
 from struct import Struct
@@ -63,7 +62,8 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
 def _by_column(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
     count, step = len(encoders), 1 + 2 * len(encoders)
     pieces = [""] * (step * len(rows))
-    fixed, uneven = 4 * count + 6, []
+    fixed = 4 * count + 6
+    totals: Iterable[int] = repeat(0, len(rows))
     for at, encode, values in zip(range(1, step, 2), encoders, zip(*rows, strict=True), strict=True):
         texts = _plain(encode, values)
         if texts is not None:
@@ -77,9 +77,9 @@ def _by_column(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
             fixed += sizes[0]
         else:
             pieces[at::step] = map(_length, lengths)
-            uneven.append(sizes)
+            totals = map(add, totals, sizes)
         pieces[at + 1 :: step] = texts
-    totals = list(reduce(partial(map, add), uneven)) if uneven else [0] * len(rows)
+    totals = list(totals)
     heads = {total: _HEAD(b"D", fixed + total, count).decode("latin-1") for total in set(totals)}
     pieces[::step] = map(heads.__getitem__, totals)
     return "".join(pieces).encode("latin-1")
