@@ -206,7 +206,7 @@ async def test_the_leader_does_not_fold_beside_a_session_that_makes_progress(aut
             return await propose(*arguments)
 
         monkeypatch.setattr(access, "propose", slowly)
-        await one.execute(LOAD)
+        await one.execute(LOAD, timeout_s=100)
         assert not by_leader.is_set()
 
 

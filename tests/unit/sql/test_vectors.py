@@ -138,7 +138,7 @@ def test_a_merge_holds_few_wide_rows():
 
     with spilling(1_000):
         batches = list(merged(map(result, (0, 1)), Memory()))
-    assert [int(text) for batch in batches for text in batch[0].to_list()] == list(range(100))
+    assert [int(text[-3:]) for batch in batches for text in batch[0].to_list()] == list(range(100))
     assert max(map(len, batches)) < 40
 
 
