@@ -88,7 +88,7 @@ BUGS = {
             "the log is cut before the checkpoint is durable",
             CheckpointerActor,
             "_checkpoint",
-            "await self._run_blocking(checkpoint.commit)",
+            "await self._run_blocking(lambda: checkpoint.commit(self._is_much_unwritten))",
             "from mynode.actors.protocol import CutLog; index = checkpoint.applied_index; "
             "await self._raft.send(CheckpointDone(index, index)); await self._log_store.send(CutLog(index, index)); "
             "await trio.sleep(0.02); await self._run_blocking(checkpoint.commit)",  # a long sync
