@@ -134,3 +134,32 @@ def test_a_collection_removes_nothing_but_garbage():
     assert left(2) == [1, 50, 50, 0]
     assert left(10**9) == [1, 49, 0, 0]
     assert database.machine.status().watermark < database.version
+
+
+@pytest.mark.parametrize("seed", seeds(6))
+def test_runs_of_tombstones_go_and_their_neighbours_stay(seed):
+    random, editor, model = Random(seed), tree.Tree.empty().edit(), {}
+    while len(model) < 1500:
+        choices = random.choice(([(1, None)], [(1, None), (3, None), (2, b"x")], [(1, b"y" * 3000), (2, None)]))
+        for _ in range(random.choice((1, 7, 60, 600))):
+            model[key := b"%05d" % len(model)] = record = random.choice(choices)
+            editor.put(key, *record)
+    for low, high in [sorted(random.sample(sorted(model), 2)) for _ in range(4)] + [(b"", b"\xff")]:
+        old, before = editor.commit(), dict(model)
+        model = {key: record for key, record in before.items() if not low <= key < high or record[1] or record[0] > 2}
+        assert editor.remove_tombstones(low, high, 2) == len(before) - len(model)
+        editor.as_tree().check_invariants()
+        assert dict(editor.as_tree().scan(b"", None)) == model
+        assert dict(old.scan(b"", None)) == before
+
+
+def test_tombstones_that_lie_far_apart_are_not_named_as_one_range():
+    database, keys = Database(), [prefix(1) + b"%04d" % number for number in range(2000)]
+    database.apply(CollectCommand(Collection(0)), {})
+    database.write(dict.fromkeys(keys, b"x"))
+    database.write(dict.fromkeys(keys[:60] + keys[-60:]))
+    database.engine.checkpoint()
+    found = database.engine.tree
+    ranges = [each for step in Sweep(lambda: found, database.version).tombstones() for each in step.tombstones]
+    assert len(ranges) <= 4
+    assert 120 <= sum(found.count_in(*each) for each in ranges) < 140

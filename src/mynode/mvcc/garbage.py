@@ -4,7 +4,7 @@
 |--------------------------------|---------------------------------------------------------|-------------------|
 | a dropped table or index       | to read the past                                        | by whole leaves   |
 | history, and samples of time   | to read the past                                        | by whole leaves   |
-| a tombstone                    | so that validation notices the deletion (`validation`)  | a leaf at a time  |
+| a tombstone                    | so that validation notices the deletion (`validation`)  | by runs of leaves |
 
 DROP TABLE takes constant time: it only writes a **note** that all keys with a certain prefix are garbage.
 
@@ -42,8 +42,7 @@ NEVER_VISIBLE: Final = b"\x01"
 KeyRange: TypeAlias = tuple[bytes, bytes]
 
 _EDGE_COST: Final = 8
-_TOMBSTONES_COST: Final = 3
-"""The cost of mending the tree around a range, and of taking the tombstones out of a leaf; in dropped leaves."""
+"""The cost of mending the tree around a range, in dropped leaves."""
 _SKIPPED_PER_LEAF: Final = 16
 """So many leaves without tombstones, or notes that are not due, are passed in the time in which one leaf is read."""
 
@@ -84,11 +83,7 @@ def collect(editor: TreeEditor, collection: Collection, watermark: Version) -> i
             if not _has_keys(editor, low, end):
                 editor.remove(keyspace.GARBAGE + low)
     for low, high in collection.tombstones:
-        first, last = max(low, keyspace.ROWS), min(high, keyspace.MACHINE)
-        leaves = map(editor.peek, [child for _, child in editor.leaf_slots(first, last)] if first < last else [])
-        keys = [key for leaf in leaves for key, version in _tombstones(leaf, first, last) if version <= watermark]
-        editor.remove_tombstones(keys)
-        removed += len(keys)
+        removed += editor.remove_tombstones(max(low, keyspace.ROWS), min(high, keyspace.MACHINE), watermark)
     return removed
 
 
@@ -123,14 +118,6 @@ def _has_keys(tree: TreeReader, low: bytes, high: bytes) -> bool:
     return (key := tree.first_key(low)) is not None and key < high
 
 
-def _tombstones(leaf: Leaf, low: bytes, high: bytes) -> list[tuple[bytes, Version]]:
-    first, end = bisect_left(leaf.keys, low), bisect_left(leaf.keys, high)
-    if not leaf.tombstone_count(first, end):
-        return []
-    pairs = zip(leaf.keys[first:end], leaf.records[first:end], strict=True)
-    return [(key, version) for key, (version, value) in pairs if value is None]
-
-
 class Sweep:
     """One search for all the garbage of a watermark. Its iterators yield collections, which may be empty.
 
@@ -141,12 +128,14 @@ class Sweep:
         newest: returns the newest tree.
 
     Attributes:
+        step_leaves: the size of the next collection. The caller can fit it to the speed of the nodes.
         oldest_left: the oldest tombstone that `tombstones` has seen and left; None if there was none.
     """
 
     def __init__(self, newest: Callable[[], Tree], watermark: Version) -> None:
         self._newest = newest
         self._watermark = watermark
+        self.step_leaves = COLLECT_STEP_LEAVES
         self.oldest_left: Version | None = None
 
     def ranges(self) -> Iterator[Collection]:
@@ -158,7 +147,7 @@ class Sweep:
                 yield Collection(self._watermark)
         dead += self._dead_samples()
         ranges: list[KeyRange] = []
-        left = COLLECT_STEP_LEAVES
+        left = self.step_leaves
         for low, end in dead:
             high = low
             while high != end:
@@ -167,7 +156,7 @@ class Sweep:
                 ranges.append((low, high))
                 if (left := left - len(lows) - _EDGE_COST) <= 0:
                     yield Collection(self._watermark, tuple(ranges))
-                    ranges, left = [], COLLECT_STEP_LEAVES
+                    ranges, left = [], self.step_leaves
         yield Collection(self._watermark, tuple(ranges))
 
     def _dead_samples(self) -> list[KeyRange]:
@@ -187,18 +176,27 @@ class Sweep:
             yield Collection(self._watermark, tombstones=tuple(found))
 
     def _find_tombstones(self, start: bytes) -> tuple[list[KeyRange], bytes | None]:
-        tree, found, left = self._newest(), list[KeyRange](), float(COLLECT_STEP_LEAVES)
+        """Neighbouring leaves with expired tombstones become one range."""
+        tree, found, left, extends = self._newest(), list[KeyRange](), float(self.step_leaves), False
         for low, child in tree.leaf_slots(start, keyspace.MACHINE, with_tombstones=True):
             if left <= 0:
                 return found, low
             if isinstance(child, int) and not child & HAS_TOMBSTONES:
-                left -= 1 / _SKIPPED_PER_LEAF
-                continue
-            tombstones = _tombstones(tree.peek(child), low, keyspace.MACHINE)
-            if young := [version for _, version in tombstones if version > self._watermark]:
-                self.oldest_left = min(self.oldest_left or young[0], *young)
-            left -= 1
-            if len(young) < len(tombstones):
-                found.append((tombstones[0][0], tombstones[-1][0] + b"\0"))
-                left -= _TOMBSTONES_COST
+                left, extends = left - 1 / _SKIPPED_PER_LEAF, False
+            elif (expired := self._expired_in(tree.peek(child), low)) is None:
+                left, extends = left - 1, False
+            else:
+                found.append((found.pop()[0], expired[1]) if extends else expired)
+                left, extends = left - (1 if extends else _EDGE_COST), True
         return found, None
+
+    def _expired_in(self, leaf: Leaf, low: bytes) -> KeyRange | None:
+        """The range of the leaf's keys from `low` on, if there are expired tombstones among them."""
+        first, end = bisect_left(leaf.keys, low), bisect_left(leaf.keys, keyspace.MACHINE)
+        versions = [version for version, value in leaf.records[first:end] if value is None]
+        if versions and max(versions) > self._watermark:
+            oldest = min(version for version in versions if version > self._watermark)
+            self.oldest_left = min(self.oldest_left or oldest, oldest)
+        if not versions or min(versions) > self._watermark:
+            return None
+        return leaf.keys[first], leaf.keys[end - 1] + b"\0"

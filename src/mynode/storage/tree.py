@@ -17,8 +17,7 @@ can replace any node by a reference to a page.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import Final, final
 
@@ -26,6 +25,7 @@ from mynode.base.errors import InvariantViolation
 from mynode.base.ids import Version
 from mynode.base.invariant import invariant
 from mynode.base.pausing import pause_if_due
+from mynode.storage.leaf_runs import merged, without_tombstones
 from mynode.storage.nodes import (
     HAS_TOMBSTONES,
     LONG_VALUE_BYTES,
@@ -142,8 +142,8 @@ class TreeReader:
     ) -> Iterator[tuple[bytes, Node | Ref]]:
         """The leaves that may hold keys of the range, unread, each with the lowest key of the range that it can hold.
 
-        Reads inner nodes, and a single leaf. `peek` reads the others. `with_tombstones` skips the inner nodes that are
-        known to have none below them.
+        Reads inner nodes, and a single leaf. `peek` reads the others. `with_tombstones` yields an inner node that is
+        known to have none below it in place of its leaves.
         """
         node, depth = self.root, 0
         while isinstance(node, Inner):
@@ -164,7 +164,9 @@ class TreeReader:
             return
         for slot, begin in enumerate(lows, first):
             child = node.children[slot]
-            if not (with_tombstones and isinstance(child, int) and not child & HAS_TOMBSTONES):
+            if with_tombstones and isinstance(child, int) and not child & HAS_TOMBSTONES:
+                yield begin, child
+            else:
                 yield from self._leaf_slots(self._child(node, slot), depth - 1, begin, high, with_tombstones)
 
     def peek(self, child: Node | Ref) -> Leaf:
@@ -477,7 +479,7 @@ class TreeEditor(TreeReader):
                 self.put(keys[start], *records[start])
                 start += 1
                 continue
-            new = _merged_leaves(old, keys[start:end], records[start:end], replaced, self._owner)
+            new = merged(old, keys[start:end], records[start:end], replaced, FAN_OUT, self._owner)
             self._replace_leaves(path, old, new)
             size_bytes += sum([leaf.pack() for leaf in new if leaf is not self.root])
             start = end
@@ -522,6 +524,14 @@ class TreeEditor(TreeReader):
     def _replace_leaves(self, path: list[tuple[Inner, int]], old: list[Leaf], new: list[Leaf]) -> None:
         """Put leaves in the place of those that begin at the end of the path. They are not fewer, and not older."""
         parent, first = path.pop()
+        mark = max(self._swap_leaves(parent, first, old, new))
+        for node, slot in path:
+            node.newest[slot] = max(node.newest[slot], mark)
+        self._split(path, parent, max(MERGE_FILL, parent.fill() - FAN_OUT))
+        self._lower_root()
+
+    def _swap_leaves(self, parent: Inner, first: int, old: list[Leaf], new: list[Leaf]) -> list[Version]:
+        """Changes only the parent, whatever its fill becomes. Returns the marks of the new leaves."""
         end, marks = first + len(old), [leaf.newest_version() for leaf in new]
         for leaf in old:
             self._drop(leaf)
@@ -529,10 +539,7 @@ class TreeEditor(TreeReader):
         parent.children[first:end], parent.newest[first:end] = new, marks
         between = [leaf.keys[0] for leaf in new[1:]]
         parent.separators = (*parent.separators[:first], *between, *parent.separators[end - 1 :])
-        for node, slot in path:
-            node.newest[slot] = max(node.newest[slot], *marks)
-        self._split(path, parent, max(MERGE_FILL, parent.fill() - FAN_OUT))
-        self._lower_root()
+        return marks
 
     def put_all(
         self,
@@ -632,18 +639,24 @@ class TreeEditor(TreeReader):
         self._remove_slots(path, leaf, slot, slot + 1)
         return True
 
-    def remove_tombstones(self, keys: Sequence[bytes]) -> None:
-        """Remove the records of these keys, which ascend and are all tombstones. Each leaf is visited once."""
-        start = 0
-        while start < len(keys):
-            path, leaf = self._own_path(keys[start])
-            end = bisect_right(keys, leaf.keys[-1], start)
-            removed, newest = set(keys[start:end]), leaf.newest_version()
-            leaf.records = [record for key, record in zip(leaf.keys, leaf.records, strict=True) if key not in removed]
-            leaf.keys = [key for key in leaf.keys if key not in removed]
-            self.count -= end - start
-            self._mend_path(path, newest)
-            start = end
+    def remove_tombstones(self, low: bytes, high: bytes, newest: Version) -> int:
+        """Remove the tombstones up to that version with low <= key < high, and return how many there were.
+
+        Neighbouring leaves are read once and replaced together, by as many as the remaining records need.
+        """
+        before = self.count
+        while low < high:
+            *path, (parent, first) = self._own_parents(low)
+            end = bisect_left(parent.separators, high) + 1
+            bounds = [node.separators[slot] for node, slot in path if slot < len(node.separators)]
+            old = list(map(self.peek, parent.children[first:end]))
+            new = without_tombstones(old, low, high, newest, FAN_OUT, self._owner)
+            mark = parent.newest_version()
+            self._swap_leaves(parent, first, old, new)
+            self._mend_path(path, mark)
+            self._mend_path(self._own_path(low)[0], 0)
+            low = bounds[-1] if bounds else high
+        return before - self.count
 
     def remove_range(self, low: bytes, high: bytes) -> int:
         """Remove all records with low <= key < high, and return how many of them were tombstones.
@@ -816,39 +829,3 @@ class TreeEditor(TreeReader):
             parent.newest[slot + 1] = right.newest_version()
         parent.separators = tuple(separators)
         parent.newest[slot] = left.newest_version()
-
-
-def _merged_leaves(
-    leaves: list[Leaf], keys: list[bytes], records: list[Record], replaced: tuple[list[bytes], list[Record]], owner: int
-) -> list[Leaf]:
-    """New leaves with the content of these and the records. Adds the records that are overwritten to `replaced`.
-
-    They are filled evenly. If more leaves are needed, an eighth of each stays free for later insertions.
-    """
-    all_keys: list[bytes] = []
-    all_records: list[Record] = []
-    long: dict[bytes, LongValue] = {}
-    for leaf in leaves:
-        all_keys += leaf.keys
-        all_records += leaf.records
-        long.update(leaf.long or ())
-    among = slice(bisect_left(all_keys, keys[0]), bisect_right(all_keys, keys[-1]))
-    old_keys, old_records = all_keys[among], all_records[among]
-    if old_keys and old_keys != keys:
-        by_key = dict(zip(old_keys, old_records, strict=True))
-        old_keys = list(filter(by_key.__contains__, keys))
-        old_records = list(map(by_key.__getitem__, old_keys))
-        by_key.update(zip(keys, records, strict=True))
-        keys = sorted(by_key)
-        records = list(map(by_key.__getitem__, keys))
-    replaced[0].extend(old_keys)
-    replaced[1].extend(old_records)
-    all_keys[among], all_records[among] = keys, records
-    total = len(all_keys)
-    count = len(leaves) if total <= len(leaves) * FAN_OUT else -(-total // (FAN_OUT * 7 // 8))
-    cuts = [total * number // count for number in range(count + 1)]
-    new = [Leaf(owner, all_keys[start:end], all_records[start:end]) for start, end in pairwise(cuts)]
-    for key, value in long.items():
-        leaf = new[bisect_right(cuts, bisect_left(all_keys, key)) - 1]
-        leaf.long = {**(leaf.long or {}), key: value}
-    return new

@@ -24,7 +24,7 @@ from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import NodeId, Version
-from mynode.base.limits import COLLECT_INTERVAL_S, COUNTED_RETENTION_S
+from mynode.base.limits import COLLECT_INTERVAL_S, COLLECT_STEP_LEAVES, COUNTED_RETENTION_S
 from mynode.machine.commands import CollectCommand, Command, StageCommand
 from mynode.machine.outcomes import Committed
 from mynode.machine.staging import next_fold, unpublished
@@ -42,6 +42,8 @@ SILENCE_S: Final = 20.0
 """The transactions of a node that does not answer keep the watermark where it is for this long."""
 _REST_S: Final = 0.005
 """Between two steps of a search, so that statements get most of the time."""
+_STEP_S: Final = 0.03
+"""About how long a collection should take to be committed and applied. Writes wait behind it."""
 _LONGEST_BREAK_S: Final = 40.0
 _ASK_AGAIN_S: Final = 0.05
 _CATCH_UP_S: Final = 1.0
@@ -124,7 +126,7 @@ class CollectorActor:
         self._swept = -1
         if expired >= self._tombstones_from or await self._has_dead_ranges(expired):
             reached = await self._reachable(expired)
-            await self._remove(self._sweep(reached).ranges())
+            await self._remove(self._sweep(reached), Sweep.ranges)
             if reached >= self._tombstones_from and trio.current_time() >= self._tombstones_after_s:
                 await self._remove_tombstones(reached)
             if reached < expired or reached >= self._tombstones_from:
@@ -192,16 +194,21 @@ class CollectorActor:
 
     async def _remove_tombstones(self, reached: Version) -> None:
         began, unseen, sweep = trio.current_time(), self._access.newest_view.version + 1, self._sweep(reached)
-        await self._remove(sweep.tombstones())
+        await self._remove(sweep, Sweep.tombstones)
         self._tombstones_from = min(unseen, sweep.oldest_left or unseen)
         if sweep.oldest_left is not None:
             self._tombstones_after_s = trio.current_time() + min(_LONGEST_BREAK_S, 5 * (trio.current_time() - began))
 
-    async def _remove(self, collections: Iterable[Collection]) -> None:
-        for collection in collections:
+    async def _remove(self, sweep: Sweep, search: Callable[[Sweep], Iterable[Collection]]) -> None:
+        """A leaf in memory costs a tenth of one on a busy disk, so each step is sized by the time of the last."""
+        for collection in search(sweep):
             if collection.ranges or collection.tombstones:
                 await self._errands.keep_pace()
+                began = trio.current_time()
                 await self._propose(CollectCommand(collection))
+                is_quick = trio.current_time() - began < _STEP_S
+                leaves = sweep.step_leaves * 5 // 4 if is_quick else sweep.step_leaves * 2 // 3
+                sweep.step_leaves = max(COLLECT_STEP_LEAVES, min(leaves, 8 * COLLECT_STEP_LEAVES))
             else:
                 await trio.sleep(_REST_S)
 
@@ -225,8 +232,8 @@ class CollectorActor:
                 expired = version
             reached = _not_past_transactions(expired, await self._oldest_once_applied(version))
             sweep = self._sweep(max(reached, watermark(self._access.newest_view)))
-            await self._remove(sweep.ranges())
-            await self._remove(sweep.tombstones())
+            await self._remove(sweep, Sweep.ranges)
+            await self._remove(sweep, Sweep.tombstones)
             version = await self._propose(
                 CollectCommand(Collection(0))
             )  # Its version tells this VACUUM from earlier ones.
