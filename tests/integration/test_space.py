@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
+from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
 from mynode.backup.extraction import Extraction
 from mynode.base.errors import SnapshotTooOldError
 from mynode.base.limits import MIB
@@ -98,3 +99,15 @@ async def test_a_backup_has_the_history_but_no_garbage(autojump_clock):
         assert backup_bytes() > 4_900_000
         await client.execute("VACUUM FULL")
         assert backup_bytes() < 10_000
+
+
+async def test_deleted_rows_leave_the_page_file_and_the_log_without_waiting_for_a_checkpoint(autojump_clock):
+    async with opened() as (cluster, client):
+        await client.execute("ALTER SYSTEM SET history_retention = '1s'")
+        await client.execute("INSERT INTO t SELECT g, repeat('x', 400) FROM generate_series(1, 22000) g")
+        await trio.sleep(CHECKPOINT_INTERVAL_S + 1)
+        assert disk_bytes(cluster) > 9 * MIB
+        await client.execute("DELETE FROM t WHERE id > 10")
+        await trio.sleep(CHECKPOINT_INTERVAL_S / 2)
+        assert disk_bytes(cluster) < MIB
+        assert await client.execute("SELECT count(*) FROM t") == [(10,)]

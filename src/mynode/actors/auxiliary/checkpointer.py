@@ -53,6 +53,8 @@ comes first."""
 _LOOK_INTERVAL_S: Final = 1.0
 _REPLACED_NODES: Final = 100_000
 """Dropping a large table writes little, but the list of its pages waits in memory for a checkpoint."""
+_FEW_RECORDS: Final = 1_000
+_MANY_RECORDS: Final = 20_000
 _UNSYNCED_PAGES: Final = 4 * MIB // PAGE_BYTES
 """A checkpoint does not get further ahead of the disk, because a sync of the raft log waits behind its pages."""
 _REST_S: Final = 0.003
@@ -104,6 +106,8 @@ class CheckpointerActor:
         self._held: dict[LogIndex, tuple[HeldCheckpoint, float]] = {}
         """The checkpoints that are being sent, by index, and when a follower last asked for a chunk of each."""
         self._last_s = 0.0
+        self._records = self._most_records = 0
+        """The size of the tree at the last look, and its largest since compaction was last considered."""
         self._wanted: LogIndex = 0
         self._compacted: LogIndex = 0
         """The version of the last VACUUM FULL that has asked for a compaction, and of the last that has got one."""
@@ -136,8 +140,21 @@ class CheckpointerActor:
             if self._compacted < (wanted := self._wanted) <= self._engine.applied_index:
                 await self._compact(THOROUGH, keeps_margin=False)
                 self._compacted = wanted
-            elif self._is_checkpoint_due():
-                written_pages = await self._checkpoint()
+            else:
+                await self._look()
+
+    async def _look(self) -> None:
+        """Compacting while garbage is removed would move that garbage. It is time when the last of it has gone."""
+        engine, before = self._engine, self._records
+        self._records = records = engine.tree.count
+        self._most_records = most = max(self._most_records, records)
+        is_shrinking = records < before - _FEW_RECORDS
+        has_shrunk = records < most - max(_MANY_RECORDS, most // 4) and not is_shrinking
+        if has_shrunk or self._is_checkpoint_due():
+            # The log is kept from the older checkpoint on, so an idle node needs a second one to delete it.
+            written_pages = await self._checkpoint(force=engine.log_needed_after < engine.durable_index)
+            if not is_shrinking:
+                self._most_records = records
                 if written_pages is not None and self._has_surplus(written_pages):
                     await self._compact(LENIENT, keeps_margin=True)
 
