@@ -97,7 +97,9 @@ BUGS = {
         Bug("a term or vote is not written", RaftLog, "_encode", "persist.hard_state is not None", "False"),
     ],
     "machine": [
-        Bug("range reads are left out of validation", mynode.machine.machine, "conflict", "in reads.ranges", "in ()"),
+        Bug(
+            "range reads are left out of validation", mynode.machine.machine, "conflict", "high in ranges", "high in ()"
+        ),
         Bug(
             "reads of keys are left out of validation",
             mynode.machine.machine,

@@ -18,10 +18,17 @@ Tombstones that a view has not seen are kept for as long as transactions on that
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import groupby
+from typing import Final
+
 from mynode.base.ids import Version
-from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.keyspace import TABLE_BYTES
+from mynode.mvcc.readset import KeyRange, ReadSet
 from mynode.mvcc.writeset import WriteSet
 from mynode.storage.tree import TreeReader
+
+_MANY_RANGES: Final = 64
 
 
 def conflict(tree: TreeReader, view_version: Version, reads: ReadSet) -> bytes | None:
@@ -34,10 +41,19 @@ def conflict(tree: TreeReader, view_version: Version, reads: ReadSet) -> bytes |
     for key in tree.newer(reads.present, view_version) if reads.present else ():
         if (record := tree.get(key, False)) is not None and record[1] is None:
             return key
-    for low, high in reads.ranges:
+    ranges = reads.ranges if len(reads.ranges) < _MANY_RANGES else _in_changed_tables(tree, view_version, reads.ranges)
+    for low, high in ranges:
         if tree.newest_exceeds(low, high, view_version):
             return low
     return None
+
+
+def _in_changed_tables(tree: TreeReader, view_version: Version, ranges: list[KeyRange]) -> Iterator[KeyRange]:
+    """Leaves out the ranges of a table if nothing has changed anywhere between them, which takes one search."""
+    for _, group in groupby(ranges, key=lambda each: each[0][:TABLE_BYTES]):
+        lows, highs = zip(*group, strict=True)
+        if tree.newest_exceeds(min(lows), None if None in highs else max(highs), view_version):
+            yield from zip(lows, highs, strict=True)
 
 
 def overwrites(writes: WriteSet, reads: ReadSet) -> bool:

@@ -65,3 +65,14 @@ def test_overwrites_predicts_every_conflict() -> None:
         for parts in product(some, ranges, some):
             reads = ReadSet(*parts)
             assert overwrites(writes, reads) == (conflict(changed, 5, reads) is not None), (key, value, reads)
+
+
+def test_many_ranges_conflict_exactly_like_each_of_them() -> None:
+    ranges = [
+        (b"\x02%04d%03d" % (table, low), b"\x02%04d%03d5" % (table, low)) for table in (1, 2) for low in range(50)
+    ]
+    reads = ReadSet(ranges=[*ranges, (b"\x02000299", None)])
+    for key, found in ((b"0002007", b"0002007"), (b"00020079", None), (b"0000", None), (b"0003", b"000299")):
+        changed = editor()
+        changed.put(b"\x02" + key, 6, b"new")
+        assert conflict(changed, 5, reads) == (found and b"\x02" + found)
