@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
@@ -44,6 +44,9 @@ WORK: Final = {
     "DELETE": "DELETE FROM t",
     "VACUUM FULL": "VACUUM FULL",
 }
+EXPIRY: Final = "history expires"
+"""Instead of VACUUM FULL, a step that ends when the nodes have returned the space by themselves."""
+EMPTY_BYTES: Final = 64 * 2**20
 CHECKS: Final = {
     "COPY": "SELECT count(*) = {rows} FROM t",
     "UPDATE": "SELECT sum(amount) = 2 * {rows} FROM t",
@@ -73,6 +76,21 @@ def perform(connection: Connection, name: str, rows: int, width: int) -> None:
         for start in range(0, rows, 1_000):
             numbers = [(number, number * 2_654_435_761 % 2**31) for number in range(start, min(start + 1_000, rows))]
             copy.write("".join(f"{id_}\t{mixed % 1000}\t{mixed}\t1\t{mixed:0{width}}\n" for id_, mixed in numbers))
+
+
+def let_history_expire(connection: Connection, directory: Path) -> None:
+    connection.execute("DROP TABLE IF EXISTS copied")
+    connection.execute("ALTER SYSTEM SET history_retention = '1s'")
+    while max(map(directory_bytes, directory.glob("*/"))) > EMPTY_BYTES:
+        time.sleep(0.5)
+
+
+def directory_bytes(directory: Path) -> int:
+    total = 0
+    for path in directory.iterdir():
+        with suppress(FileNotFoundError):
+            total += path.stat().st_size
+    return total
 
 
 @contextmanager
@@ -120,8 +138,8 @@ def bare_syncs() -> Iterator[list[float]]:
 
 
 @contextmanager
-def nodes(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
-    """Yields the ports and the process ids."""
+def nodes(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int], Path]]:
+    """Yields the ports, the process ids and the directory."""
     with ExitStack() as stack:
         directory, port = stack.enter_context(TemporaryDirectory()), free_addresses(1)[0].port
         command = ["cluster", f"--nodes={options.nodes}", f"--base-port={port}", f"--data-dir={directory}"]
@@ -135,7 +153,7 @@ def nodes(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
             with connected(url_of(each)) as connection:
                 connection.execute("SELECT 1")
         children = Path(f"/proc/{launcher.pid}/task").glob("*/children")
-        yield ports, [int(child) for path in children for child in path.read_text().split()]
+        yield ports, [int(child) for path in children for child in path.read_text().split()], Path(directory)
 
 
 def url_of(port: int) -> str:
@@ -158,7 +176,7 @@ def beside(server: Server, name: str, rows: int, options: argparse.Namespace) ->
 
 def measure(rows: int, options: argparse.Namespace) -> bool:
     with ExitStack() as stack:
-        ports, pids = stack.enter_context(nodes(options))
+        ports, pids, directory = stack.enter_context(nodes(options))
         own = stack.enter_context(connected(url_of(ports[0])))
         other = stack.enter_context(postgres(options.postgres)) if options.postgres else None
         for connection in [own] + ([other.connection] if other else []):
@@ -173,11 +191,14 @@ def measure(rows: int, options: argparse.Namespace) -> bool:
             list(map(take_peak_mib, pids))
             with bystanders(list(map(url_of, ports)), options.pause) as waits, bare_syncs() as syncs:
                 began_s, before_s = time.monotonic(), cpu_s(pids)
-                perform(own, name, rows, options.width)
+                if name == EXPIRY:
+                    let_history_expire(own, directory)
+                else:
+                    perform(own, name, rows, options.width)
                 took_s, used_s = time.monotonic() - began_s, cpu_s(pids) - before_s
             peak = max(map(take_peak_mib, pids))
             mine = f"{took_s:.1f} | {used_s:.1f} | {peak} | {1000 * max(waits):.0f} | {1000 * max(syncs):.0f}"
-            theirs = " | " if other is None else beside(other, name, rows, options)
+            theirs = " | " if other is None or name == EXPIRY else beside(other, name, rows, options)
             print(f"| {name} | {mine} | {theirs} |", flush=True)
             if name in CHECKS and own.execute(CHECKS[name].format(rows=rows)).fetchone() != (True,):
                 print(f"wrong result after {name}")
@@ -193,7 +214,9 @@ if __name__ == "__main__":
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--pause", type=float, default=0.1, help="seconds between the statements of a bystander")
     parser.add_argument("--isolation", default="read committed")
-    parser.add_argument("--work", nargs="+", choices=WORK, default=list(WORK), help="later steps need earlier ones")
+    parser.add_argument(
+        "--work", nargs="+", choices=[*WORK, EXPIRY], default=list(WORK), help="later steps need earlier ones"
+    )
     parser.add_argument("--postgres", help="the URL of a server on this machine")
     arguments = parser.parse_args()
     sys.exit(not all([measure(rows, arguments) for rows in arguments.rows]))  # noqa: C419
