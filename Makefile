@@ -31,7 +31,7 @@ versus: .venv/.runtime ## Measure five nodes against a replicated PostgreSQL; ne
 unit floors soak: export PYTHONDONTWRITEBYTECODE :=
 
 test: .venv/.dev ## Run lint, types and all tests
-	@log=$$(mktemp); nice $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \
+	@log=$$(mktemp); nice -n 4 $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \
 	$(MAKE) --no-print-directory unit; tests=$$?; \
 	wait $$lint || { cat $$log; tests=1; }; rm $$log; exit $$tests
 
