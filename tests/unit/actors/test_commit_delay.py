@@ -71,3 +71,14 @@ def test_a_commit_does_not_wait_for_sessions_that_wait_for_locks() -> None:
     delay = waiting_for_the_others()
     delay.excuse(range(1, FEWEST_SESSIONS))
     assert not delay.holds_back(MOST_DELAY_S)
+
+
+def test_a_commit_goes_at_once_if_its_transaction_has_queued_for_a_lock() -> None:
+    delay = waiting_for_the_others()
+    delay.excuse([1])
+    assert delay.holds_back(MOST_DELAY_S)
+    delay.add(1, MOST_DELAY_S)
+    assert not delay.holds_back(MOST_DELAY_S)
+    delay.release(MOST_DELAY_S)
+    delay.add(1, 2 * MOST_DELAY_S)
+    assert delay.holds_back(2 * MOST_DELAY_S)

@@ -11,7 +11,7 @@ round, and hardly wait:
 
 So COMMITs wait for the sessions that have committed recently, unless those wait for a lock. If they do not come, the
 next attempts become rarer. A COMMIT never waits longer than its transaction took, or a slow session would set the pace
-of all others.
+of all others. Nor does it wait if its transaction had to wait for a lock: more are likely to be queuing for that lock.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ FEWEST_SESSIONS: Final = 6
 """With fewer recent sessions, the node has time for a round for each."""
 ENOUGH_COMMITS: Final = 16
 _MOST_SKIPS: Final = 1_024
+_MOST_EXCUSED: Final = 1_024
 
 
 class CommitDelay:
@@ -39,6 +40,7 @@ class CommitDelay:
         self.deadline = inf
         self._waiting: set[Hashable] = set()
         self._excused: set[Hashable] = set()
+        """The sessions that have waited for a lock since their last COMMIT."""
         self._recent: dict[Hashable, float] = {}
         """When the last COMMIT of each session was released."""
         self._skips = self._penalty = 0
@@ -47,20 +49,23 @@ class CommitDelay:
     def add(self, session: Hashable, now: float) -> None:
         """The session has sent a COMMIT."""
         self._waiting.add(session)
-        self._excused.discard(session)
         self.deadline = min(self.deadline, now + min(now - self._recent.get(session, -inf), MOST_DELAY_S))
 
     def excuse(self, sessions: Iterable[Hashable]) -> None:
         """These sessions wait for locks, perhaps those of a waiting COMMIT."""
-        self._excused.update(session for session in sessions if session in self._recent)
+        if len(self._excused) > _MOST_EXCUSED:  # Some never commit.
+            self._excused.clear()
+        self._excused.update(sessions)
 
     def holds_back(self, now: float) -> bool:
         """Whether the COMMITs should wait longer. If not, call `release`."""
+        if not self._waiting.isdisjoint(self._excused):
+            return False
         self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
         expected = self._recent.keys() | self._waiting
         if self._skips or not self._waiting or len(expected) < FEWEST_SESSIONS:
             self._skips = max(0, self._skips - 1)
-        elif len(self._waiting) >= ENOUGH_COMMITS or expected <= self._waiting | self._excused:
+        elif len(self._waiting) >= ENOUGH_COMMITS or expected - self._excused <= self._waiting:
             self._penalty //= 2
         elif now >= self.deadline:
             self._skips, self._penalty = self._penalty, min(2 * self._penalty + 2, _MOST_SKIPS)
@@ -73,4 +78,5 @@ class CommitDelay:
         if self._waiting:
             self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
             self._recent.update(dict.fromkeys(self._waiting, now))
-            self._waiting, self._excused, self.deadline = set(), set(), inf
+            self._excused -= self._waiting
+            self._waiting, self.deadline = set(), inf
