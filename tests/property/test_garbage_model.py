@@ -138,19 +138,29 @@ def test_a_collection_removes_nothing_but_garbage():
 
 @pytest.mark.parametrize("seed", seeds(6))
 def test_runs_of_tombstones_go_and_their_neighbours_stay(seed):
-    random, editor, model = Random(seed), tree.Tree.empty().edit(), {}
+    random, disk, model = Random(seed), MemoryDisk(), {}
+    engine = PageEngine.open(disk, cache_bytes=50_000)
+    editor = engine.tree.edit()
     while len(model) < 1500:
-        choices = random.choice(([(1, None)], [(1, None), (3, None), (2, b"x")], [(1, b"y" * 3000), (2, None)]))
+        choices = random.choice(
+            ([(1, None)], [(1, None), (3, None)], [(1, b"x")], [(1, None), (2, b"x")], [(1, b"y" * 3000), (2, None)])
+        )
         for _ in range(random.choice((1, 7, 60, 600))):
             model[key := b"%05d" % len(model)] = record = random.choice(choices)
             editor.put(key, *record)
-    for low, high in [sorted(random.sample(sorted(model), 2)) for _ in range(4)] + [(b"", b"\xff")]:
-        old, before = editor.commit(), dict(model)
+    for index, (low, high) in enumerate([*[sorted(random.sample(sorted(model), 2)) for _ in range(4)], (b"", b"\xff")]):
+        engine.adopt(old := editor.commit(), index + 1)
+        if random.random() < 0.7:
+            engine.checkpoint()
+        editor, before = old.edit(), model
         model = {key: record for key, record in before.items() if not low <= key < high or record[1] or record[0] > 2}
         assert editor.remove_tombstones(low, high, 2) == len(before) - len(model)
         editor.as_tree().check_invariants()
         assert dict(editor.as_tree().scan(b"", None)) == model
         assert dict(old.scan(b"", None)) == before
+    engine.adopt(editor.commit(), 9)
+    engine.checkpoint()
+    assert_sound(disk)
 
 
 def test_tombstones_that_lie_far_apart_are_not_named_as_one_range():

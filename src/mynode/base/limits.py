@@ -241,7 +241,7 @@ IDLE_HOLD_S: Final = 3_600
 COLLECT_INTERVAL_S: Final = 5
 """How often the leader looks for garbage."""
 COLLECT_STEP_LEAVES: Final = 64
-"""The leaves that the first step of collection reads or drops. If the steps are quick, they grow up to eightfold."""
+"""The leaves that the first step of collection reads or drops. If the steps are quick, they grow up to 16 times."""
 
 # --- memory ---------------------------------------------------------------------------------------------------------
 MIN_MEMORY_BYTES: Final = 256 * MIB

@@ -350,6 +350,10 @@ class NodeSource(dict[Ref, Node]):
         """Like `self[ref]`, for a caller that will not need the node again. So it displaces no other node."""
         return self[ref]
 
+    def uniform(self, _ref: Ref, /) -> tuple[Location, int] | None:
+        """The location and the number of records of a leaf, if `pages.format.count_uniform` can tell it."""
+        return None
+
 
 def check_node_shape(node: Node, low: bytes | None, high: bytes | None, fewest: int, most: int) -> None:
     """Check the invariants that concern one node alone; its keys must be low <= key < high."""

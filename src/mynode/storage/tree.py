@@ -649,9 +649,15 @@ class TreeEditor(TreeReader):
             *path, (parent, first) = self._own_parents(low)
             end = bisect_left(parent.separators, high) + 1
             bounds = [node.separators[slot] for node, slot in path if slot < len(node.separators)]
+            mark = parent.newest_version()
+            for slot in reversed(range(first + 1, end - 1)):
+                child = parent.children[slot]
+                is_candidate = isinstance(child, int) and child & HAS_TOMBSTONES and parent.newest[slot] <= newest
+                if is_candidate and self._drop_uniform(child) is not None:
+                    del parent.children[slot], parent.newest[slot]
+                    parent.separators, end = parent.separators[: slot - 1] + parent.separators[slot:], end - 1
             old = list(map(self.peek, parent.children[first:end]))
             new = without_tombstones(old, low, high, newest, FAN_OUT, self._owner)
-            mark = parent.newest_version()
             self._swap_leaves(parent, first, old, new)
             self._mend_path(path, mark)
             self._mend_path(self._own_path(low)[0], 0)
@@ -669,7 +675,7 @@ class TreeEditor(TreeReader):
             path, leaf = self._own_path(key)
             if path and (end := bisect_right(path[-1][0].separators, high)) > path[-1][1] + 1:
                 parent, slot = path.pop()
-                tombstones += sum(self._drop_leaf(self.peek(child)) for child in parent.children[slot + 1 : end])
+                tombstones += sum(map(self._drop_leaf, parent.children[slot + 1 : end]))
                 newest = parent.newest_version()
                 del parent.children[slot + 1 : end], parent.newest[slot + 1 : end]
                 parent.separators = parent.separators[:slot] + parent.separators[end - 1 :]
@@ -680,8 +686,20 @@ class TreeEditor(TreeReader):
                 self._remove_slots(path, leaf, first, end)
         return tombstones
 
-    def _drop_leaf(self, leaf: Leaf) -> int:
+    def _drop_uniform(self, child: Node | Ref) -> int | None:
+        """Like `_drop_leaf`, without decoding the leaf. Does nothing and returns None unless it is `uniform`."""
+        if not isinstance(child, int) or (found := self._nodes.uniform(child)) is None:
+            return None
+        location, count = found
+        self.count -= count
+        self._replaced.append(location)
+        return count if child & HAS_TOMBSTONES else 0
+
+    def _drop_leaf(self, child: Node | Ref) -> int:
         """Account for a leaf that leaves the tree. Returns the number of its tombstones."""
+        if (tombstones := self._drop_uniform(child)) is not None:
+            return tombstones
+        leaf = self.peek(child)
         self.count -= len(leaf.keys)
         self._drop(leaf)
         for value in (leaf.long or {}).values():

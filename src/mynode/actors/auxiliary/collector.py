@@ -208,7 +208,7 @@ class CollectorActor:
                 await self._propose(CollectCommand(collection))
                 is_quick = trio.current_time() - began < _STEP_S
                 leaves = sweep.step_leaves * 5 // 4 if is_quick else sweep.step_leaves * 2 // 3
-                sweep.step_leaves = max(COLLECT_STEP_LEAVES, min(leaves, 8 * COLLECT_STEP_LEAVES))
+                sweep.step_leaves = max(COLLECT_STEP_LEAVES, min(leaves, 16 * COLLECT_STEP_LEAVES))
             else:
                 await trio.sleep(_REST_S)
 

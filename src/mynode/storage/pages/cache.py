@@ -9,7 +9,7 @@ from typing import Final
 
 from mynode.base.limits import KIB, MIB
 from mynode.storage.nodes import RECORD_BYTES, Inner, Leaf, Location, Node, NodeSource, Packed, Ref
-from mynode.storage.pages.format import PAGE_BYTES, decode_node, decode_packed, pages_of
+from mynode.storage.pages.format import PAGE_BYTES, Kind, count_uniform, decode_node, decode_packed, pages_of
 from mynode.storage.pages.page_file import PageFile
 
 _CHILD_BYTES: Final = 150
@@ -105,6 +105,12 @@ class NodeCache(NodeSource):
     def peek(self, ref: Ref) -> Node:
         """See `NodeSource.peek`."""
         return self.get(ref) or self._old.get(ref) or self._file.read_node(ref)
+
+    def uniform(self, ref: Ref) -> tuple[Location, int] | None:
+        """See `NodeSource.uniform`."""
+        kind, content, pages = self._file.read_run(ref)
+        count = count_uniform(content, ref) if kind is Kind.LEAF else None
+        return None if count is None else (Location(ref, pages), count)
 
     def add(self, node: Node) -> None:
         """Add a node that has just been written and so has become clean."""
