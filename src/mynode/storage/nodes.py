@@ -351,7 +351,10 @@ class NodeSource(dict[Ref, Node]):
         return self[ref]
 
     def uniform(self, _ref: Ref, /) -> tuple[Location, int] | None:
-        """The location and the number of records of a leaf, if `pages.format.count_uniform` can tell it."""
+        """The location and the number of records of a leaf; see `pages.format.count_uniform`.
+
+        None also for a leaf in memory, which `peek` returns without reading the file.
+        """
         return None
 
 

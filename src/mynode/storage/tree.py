@@ -507,9 +507,8 @@ class TreeEditor(TreeReader):
         They end before a key with a long value, and early enough for a single split to make room for the new leaves.
         """
         *above, (parent, first) = path
-        bounds = [node.separators[slot] for node, slot in above if slot < len(node.separators)]
         most = min(len(keys), start + FAN_OUT * FAN_OUT // 2)
-        most = bisect_left(keys, bounds[-1], start, most) if bounds else most
+        most = most if (bound := _end_of(above)) is None else bisect_left(keys, bound, start, most)
         leaves: list[Leaf] = []
         for slot in range(first, len(parent.children)):
             end = bisect_left(keys, parent.separators[slot], start, most) if slot < len(parent.separators) else most
@@ -648,8 +647,7 @@ class TreeEditor(TreeReader):
         while low < high:
             *path, (parent, first) = self._own_parents(low)
             end = bisect_left(parent.separators, high) + 1
-            bounds = [node.separators[slot] for node, slot in path if slot < len(node.separators)]
-            mark = parent.newest_version()
+            bound, mark = _end_of(path), parent.newest_version()
             for slot in reversed(range(first + 1, end - 1)):
                 child = parent.children[slot]
                 is_candidate = isinstance(child, int) and child & HAS_TOMBSTONES and parent.newest[slot] <= newest
@@ -661,7 +659,7 @@ class TreeEditor(TreeReader):
             self._swap_leaves(parent, first, old, new)
             self._mend_path(path, mark)
             self._mend_path(self._own_path(low)[0], 0)
-            low = bounds[-1] if bounds else high
+            low = high if bound is None else bound
         return before - self.count
 
     def remove_range(self, low: bytes, high: bytes) -> int:
@@ -847,3 +845,8 @@ class TreeEditor(TreeReader):
             parent.newest[slot + 1] = right.newest_version()
         parent.separators = tuple(separators)
         parent.newest[slot] = left.newest_version()
+
+
+def _end_of(path: list[tuple[Inner, int]]) -> bytes | None:
+    """The separator after the node to which the path leads; None if that is the last node of its level."""
+    return next((node.separators[slot] for node, slot in reversed(path) if slot < len(node.separators)), None)

@@ -55,6 +55,7 @@ _REPLACED_NODES: Final = 100_000
 """Dropping a large table writes little, but the list of its pages waits in memory for a checkpoint."""
 _FEW_RECORDS: Final = 1_000
 _MANY_RECORDS: Final = 20_000
+"""A tree is shrinking if it loses more than few records between two looks. Losing many can bring a checkpoint on."""
 _UNSYNCED_PAGES: Final = 4 * MIB // PAGE_BYTES
 """A checkpoint does not get further ahead of the disk, because a sync of the raft log waits behind its pages."""
 _REST_S: Final = 0.003

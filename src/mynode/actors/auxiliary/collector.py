@@ -200,7 +200,7 @@ class CollectorActor:
             self._tombstones_after_s = trio.current_time() + min(_LONGEST_BREAK_S, 5 * (trio.current_time() - began))
 
     async def _remove(self, sweep: Sweep, search: Callable[[Sweep], Iterable[Collection]]) -> None:
-        """A leaf in memory costs a tenth of one on a busy disk, so each step is sized by the time of the last."""
+        """A leaf in memory costs far less than one on a busy disk, so each step is sized by the time of the last."""
         for collection in search(sweep):
             if collection.ranges or collection.tombstones:
                 await self._errands.keep_pace()

@@ -108,6 +108,8 @@ class NodeCache(NodeSource):
 
     def uniform(self, ref: Ref) -> tuple[Location, int] | None:
         """See `NodeSource.uniform`."""
+        if ref in self or ref in self._old:
+            return None
         kind, content, pages = self._file.read_run(ref)
         count = count_uniform(content, ref) if kind is Kind.LEAF else None
         return None if count is None else (Location(ref, pages), count)

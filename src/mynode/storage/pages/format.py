@@ -329,7 +329,7 @@ def decode_packed(kind: Kind, content: bytes, ref: Ref, key: bytes) -> Packed | 
 def count_uniform(content: bytes, ref: Ref) -> int | None:
     """The number of records of a leaf that has no long values, and either no tombstones or nothing else.
 
-    None for any other content. It takes a third of the time of `decode_node`.
+    None for any other content. It makes fewer objects than `decode_node`.
     """
     try:
         return len(_decode_tombstones(content)[1] if ref & HAS_TOMBSTONES else _decode_keys(content)[0])
