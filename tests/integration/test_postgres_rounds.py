@@ -120,8 +120,13 @@ async def answers(directory: Path, *, lends: bool) -> list[bytes]:
 
 
 async def test_rounds_are_answered_like_single_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    sent, send = [], Switchboard._send
-    monkeypatch.setattr(Switchboard, "_send", staticmethod(lambda *both: sent.append(send(*both)) or sent[-1]))
+    sent, write = [], Switchboard._write
+
+    def noted(switchboard, line, reply):
+        write(switchboard, line, reply)
+        sent.append(not line.is_running)
+
+    monkeypatch.setattr(Switchboard, "_write", noted)
     lent, kept = await answers(tmp_path / "lent", lends=True), await answers(tmp_path / "kept", lends=False)
     assert min(sent.count(True), sent.count(False)) > 5
     monkeypatch.setattr(Rounds, "request", lambda *_: None)

@@ -26,7 +26,7 @@ from trio_util import AsyncValue
 from mynode.actors.plumbing.connection import Connection, FrontConnection
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
-from mynode.actors.plumbing.ports import ClientConnection, Diverted
+from mynode.actors.plumbing.ports import ClientConnection
 from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
@@ -168,7 +168,6 @@ class RpcFrontActor:
         """Slots that may have become able to begin a statement."""
         self._shared = shared
         self._replies: defaultdict[Connection, list[StatementReply]] = defaultdict(list)
-        self._diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
         """Replies that leave together, before this actor waits or refuses a statement."""
         self._now: Callable[[], float] = trio.current_time
         self._time = 0.0
@@ -353,12 +352,9 @@ class RpcFrontActor:
         connection.refuse(request, error)
 
     def _send_replies(self) -> None:
-        while self._replies:
-            connection, own = self._replies.popitem()
-            connection.post(own)
-        while self._diverted:
-            inbox, replies = self._diverted.popitem()
-            inbox.post(replies)
+        for connection, replies in self._replies.items():
+            connection.post(replies)
+        self._replies.clear()
 
     # --- sessions -----------------------------------------------------------------------------------------------------
 
@@ -518,11 +514,7 @@ class RpcFrontActor:
             return
         self._time = self._now()
         session.end(self._time, reply, statement.counts)
-        connection = slot.connection
-        if connection.diversion is None:
-            self._replies[connection].append(reply)
-        else:
-            self._diverted[connection.diversion].append((connection, reply))
+        self._replies[slot.connection].append(reply)
         if slot.waiting or slot.is_closed or self._draining:
             self._startable.append(slot)
         elif session.is_holding and (until := session.idle_until()) < slot.alarm:

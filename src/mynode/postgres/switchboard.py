@@ -1,9 +1,10 @@
 """Serves the rounds (`postgres.rounds`) of many connections at once, without waking their tasks.
 
-    sockets ── one poll ─► requests ── one message ─► rpc_front ── one message ─► replies ─► sockets
+    sockets ── one poll ─► requests ── one message ─► rpc_front ─► replies ─► sockets
 
 Waking a connection's task for a request, and again for its reply, costs more than a short statement does. So a task
-whose client sends rounds lends its connection to the switchboard, and sleeps until something else happens.
+whose client sends rounds lends its connection to the switchboard, and sleeps until something else happens. As with a
+link to another node, whoever has a reply writes it to the socket, if that needs no wait.
 """
 
 from __future__ import annotations
@@ -11,13 +12,13 @@ from __future__ import annotations
 import os
 import selectors
 from contextvars import copy_context
+from functools import partial
 
 import structlog
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.ports import ClientConnection, Diverted, SessionPort
-from mynode.base.limits import MAX_SESSIONS
+from mynode.actors.plumbing.mailbox import Reply
+from mynode.actors.plumbing.ports import ClientConnection, SessionPort
 from mynode.postgres.exchange import RECEIVE_BYTES
 from mynode.postgres.rounds import Rounds
 from mynode.session.api import StatementReply, StatementRequest
@@ -60,25 +61,22 @@ class Switchboard:
     def __init__(self, sessions: SessionPort) -> None:
         self._sessions = sessions
         self._selector = selectors.DefaultSelector()
-        self._inbox: Inbox[Diverted] = Inbox(2 * MAX_SESSIONS)
-        self._lines: dict[object, Line] = {}
+        self._lines: dict[Line, None] = {}
 
     async def run(self) -> None:
         """Run until cancelled, which must not be before the callers of `serve` are."""
         try:
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(self._write)
-                await self._read()
+            await self._read()
         finally:
-            for line in list(self._lines.values()):
+            for line in list(self._lines):
                 self._give_back(line)
             self._selector.close()
 
     async def serve(self, line: Line) -> None:
         """Take an idle connection, and return when its task is needed."""
         self._selector.register(line.descriptor, selectors.EVENT_READ, line)
-        self._lines[line.connection] = line
-        line.is_polled, line.connection.diversion = True, self._inbox
+        self._lines[line] = None
+        line.is_polled, line.connection.diversion = True, partial(self._write, line)
         try:
             await line.back.arrived()
         finally:
@@ -97,7 +95,7 @@ class Switchboard:
             if line.is_polled:
                 line.is_polled = False
                 self._selector.unregister(line.descriptor)
-            del self._lines[line.connection]
+            del self._lines[line]
             line.connection.diversion = None
             line.back.answer(line)
 
@@ -131,28 +129,19 @@ class Switchboard:
             line.received = data
         return request
 
-    async def _write(self) -> None:
-        lines = self._lines
-        while True:
-            for answers in await self._inbox.drain():
-                for connection, reply in answers:
-                    line = lines.get(connection)
-                    if line is not None and not (reply is not None and self._send(line, reply) and line.is_polled):
-                        self._give_back(line)
-
-    @staticmethod
-    def _send(line: Line, reply: StatementReply) -> bool:
+    def _write(self, line: Line, reply: StatementReply | None) -> None:
         try:
-            data = line.context.run(line.rounds.answer, reply)
+            data = None if reply is None else line.context.run(line.rounds.answer, reply)
         except Exception:  # as in `_receive`
             log.exception("internal error")
             data = None
         if data is None:
             line.reply = reply
-            return False
-        line.is_running = False
-        try:
-            line.unsent = data[os.write(line.descriptor, data) :]
-        except OSError:
-            line.unsent = data
-        return not line.unsent
+        else:
+            line.is_running = False
+            try:
+                line.unsent = data[os.write(line.descriptor, data) :]
+            except OSError:
+                line.unsent = data
+        if data is None or line.unsent or not line.is_polled:
+            self._give_back(line)

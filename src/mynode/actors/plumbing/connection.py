@@ -9,8 +9,7 @@ from typing import Final, Protocol, TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.ports import Diverted
+from mynode.actors.plumbing.ports import Diversion
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import SessionId
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
@@ -54,9 +53,6 @@ class Connection(Protocol):
 
     overflow: list[StatementReply]
     """Replies from `post` that wait because the client reads too slowly."""
-
-    diversion: Inbox[Diverted] | None
-    """See `ClientConnection.diversion`. Instead of calling `post`, the node may send the reply there."""
 
     @property
     def user(self) -> str:
@@ -120,7 +116,7 @@ class FrontConnection:
         self.on_signal: Callable[[Signal], None] | None = None
         self._signals: list[tuple[SessionId, Signal]] = []
         self._signal_bytes = 0
-        self.diversion: Inbox[Diverted] | None = None
+        self.diversion: Diversion | None = None
 
     # --- the transport's side ----------------------------------------------------------------------------------------
 
@@ -185,7 +181,7 @@ class FrontConnection:
         A cancellation does not interrupt this wait for a final reply, because every statement needs one.
         """
         if self.diversion is not None and reply.is_final:
-            self.diversion.post([(self, reply)])
+            self.diversion(reply)
             return
         self._end_diversion()
         try:
@@ -198,11 +194,14 @@ class FrontConnection:
 
     def _end_diversion(self) -> None:
         if self.diversion is not None:
-            self.diversion.post([(self, None)])
+            self.diversion(None)
             self.diversion = None
 
     def post(self, replies: Sequence[StatementReply]) -> None:
         """See `Connection.post`."""
+        if self.diversion is not None:
+            self.diversion(replies[0])
+            return
         if self._posted >= CONNECTION_OUTBOX_REPLIES:
             self.overflow += replies
             return

@@ -12,7 +12,6 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol, TypeAlias
 
 from mynode.actors.plumbing.errand_messages import ErrandMessage
-from mynode.actors.plumbing.mailbox import Inbox
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
@@ -40,8 +39,8 @@ class NodeIdentity(Frozen):
 # --- SQL -------------------------------------------------------------------------------------------------------------
 
 
-Diverted: TypeAlias = list[tuple[object, StatementReply | None]]
-"""Connections, each with the only reply to its statement, or with None if `ClientConnection.replies` has news."""
+Diversion: TypeAlias = Callable[[StatementReply | None], None]
+"""Takes the only reply to a statement, or None if `ClientConnection.replies` has news. It never waits or raises."""
 
 
 class ClientConnection(Protocol):
@@ -65,7 +64,7 @@ class ClientConnection(Protocol):
     on_signal: Callable[[Signal], None] | None
     """If set, this announces signals for `take_signals`. Otherwise `replies` returns them; see `Signal.replies`."""
 
-    diversion: Inbox[Diverted] | None
+    diversion: Diversion | None
     """If set, one statement runs at a time, and its reply goes here if it is the only one. Otherwise this ends."""
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
