@@ -9,6 +9,7 @@ The first scan only marks a leaf, so an export or another single scan uses no me
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from typing import Any, Final, TypeAlias
 from weakref import ref
 
 from mynode.base.limits import DECODED_ROWS_BYTES
+from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
 from mynode.storage.tree import Tree
 
@@ -44,14 +46,20 @@ class Decoder:
     def scan(self, tree: Tree, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
         """As `ReadView.scan_leaves`, but with rows instead of values."""
         for leaf, first, end in tree.leaves(low, high, reverse=reverse):
-            if leaf.long or end - first < len(leaf.keys):
+            if leaf.long:
                 step = -1 if reverse else 1
-                for part in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
-                    yield _decoded(*part, self.decode_used)
+                for each in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
+                    yield _decoded(*each, self.decode_used)
                 continue
-            run = leaf.decoded
-            if not isinstance(run, tuple):
-                run = self.cache.admit(leaf) or _decoded(leaf.keys, leaf.records, self.decode_used)
+            if first == end:
+                continue
+            run = leaf.decoded if isinstance(leaf.decoded, tuple) else self.cache.admit(leaf)
+            if run is None:
+                run = _decoded(leaf.keys[first:end], leaf.records[first:end], self.decode_used)
+            elif end - first < len(leaf.keys):
+                keys, rows = run  # They lack the deleted ones, so the slots of the leaf do not apply.
+                part = slice(bisect_left(keys, low), None if high is None else bisect_left(keys, high))
+                run = keys[part], rows[part]
             yield (run[0][::-1], run[1][::-1]) if reverse else run
 
 
@@ -80,7 +88,9 @@ class RowCache:
         self._refusals = 0
 
     def admit(self, leaf: Leaf) -> Run | None:
-        """Decode and keep the rows of the leaf, if it was scanned before and there is room."""
+        """Decode and keep the rows of the leaf, if it was scanned before, has one table and there is room."""
+        if leaf.keys[0][:TABLE_BYTES] != leaf.keys[-1][:TABLE_BYTES]:
+            return None
         if leaf.decoded is None:
             leaf.decoded = _SCANNED_ONCE
             return None

@@ -274,14 +274,14 @@ class Transaction:
             all_keys: if false, a decoded run may lack any key but its last, which saves time.
         """
         walk = _Walk(low, high, reverse=reverse)
-        leaves = self.view.scan_leaves(low, high, reverse=reverse)
         if (own := self.writes.chunks(low, high, reverse=reverse)) is not None:
-            runs = _resized(_with_own(leaves, own, reverse=reverse), first, longest)
+            leaves = _with_own(self.view.scan_leaves(low, high, reverse=reverse), own, reverse=reverse)
+            runs = _resized(leaves, first, longest)
             runs = runs if decoder is None else ((keys, decoder.decode(values)) for keys, values in runs)
         elif decoder is None:
-            runs = _resized(leaves, first, longest)
+            runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
         else:
-            runs = _decoded(_resized(leaves, first, longest), self.view, walk, decoder, longest, all_keys=all_keys)
+            runs = _decoded(self.view, walk, decoder, first, longest, all_keys=all_keys)
         return self._recorded(runs, walk) if self.record_reads else runs
 
     def _recorded(self, runs: Iterator[Run], walk: _Walk) -> Iterator[Run]:
@@ -313,16 +313,18 @@ def runs_of(items: Iterator[Item], size: int, longest: int) -> Iterator[Run]:
 
 
 def _decoded(
-    runs: Iterator[Run], view: ReadView, walk: _Walk, decoder: Decoder, longest: int, *, all_keys: bool
+    view: ReadView, walk: _Walk, decoder: Decoder, first: int, longest: int, *, all_keys: bool
 ) -> Iterator[Run]:
-    """The runs, decoded. Once the scan has turned out to be long, it continues by whole leaves, whose rows are kept."""
-    for keys, values in runs:
-        yield keys, decoder.decode(values)
-        if len(keys) == longest:
-            break
-    else:
-        return
-    low, high = (walk.low, keys[-1]) if walk.reverse else (keys[-1] + b"\0", walk.high)
+    """Decoded runs. Those of the full length consist of whole leaves, whose rows are kept."""
+    low, high = walk.low, walk.high
+    if first < longest:
+        for keys, values in _resized(view.scan_leaves(low, high, reverse=walk.reverse), first, longest):
+            yield keys, decoder.decode(values)
+            if len(keys) == longest:
+                break
+        else:
+            return
+        low, high = (low, keys[-1]) if walk.reverse else (keys[-1] + b"\0", high)
     keys, values, is_part = [], [], False
     for more_keys, more_values in view.scan_decoded(decoder, low, high, reverse=walk.reverse):
         if len(values) + len(more_values) > longest or (is_part and values):

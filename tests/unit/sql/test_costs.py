@@ -59,6 +59,24 @@ def test_each_view_has_its_own_decoded_rows(database: SqlDatabase) -> None:
     assert not database.commit(older)
 
 
+def test_short_ranges_use_the_kept_rows_of_their_leaves(database: SqlDatabase) -> None:
+    database.execute("DELETE FROM t WHERE id % 7 = 0")
+    for low, high in [(100, 199), (98, 105), (7, 7), (150, 149), (-5, 3), (ROWS - 2, ROWS + 9)] * 3:
+        expected = [(key,) for key in range(max(low, 1), min(high, ROWS) + 1) if key % 7]
+        query = f"SELECT v FROM t WHERE id BETWEEN {low} AND {high} ORDER BY id"
+        assert (database.rows(query), database.rows(query + " DESC")) == (expected, expected[::-1])
+    with patch.object(records, "_joined", wraps=records._joined) as decode:
+        assert database.rows("SELECT count(v) FROM t WHERE id BETWEEN 120 AND 180") == [(53,)]
+    assert not decode.called
+
+
+def test_a_range_under_a_limit_reads_little_ahead(database: SqlDatabase) -> None:
+    transaction = Transaction(database.view)
+    assert database.run(transaction, "SELECT v FROM t WHERE id BETWEEN 100 AND 900 ORDER BY id LIMIT 1").rows
+    low, high = transaction.reads.ranges[-1]
+    assert database.view.tree.count_in(low, high) <= 16
+
+
 def test_a_full_cache_makes_room_slowly(database: SqlDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     cache = type(ROW_CACHE)(ROW_CACHE.decode, lambda _: 1)
     cache.limit_bytes = 3

@@ -81,7 +81,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_volatile,
 )
-from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_columns
+from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_columns, scans_read_whole
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
@@ -123,6 +123,7 @@ class Builder:
         "_keeps_rows",
         "_measures",
         "_partitioned",
+        "_read_whole",
         "tables",
         "uses_routines",
     )  # fmt: skip
@@ -134,6 +135,8 @@ class Builder:
         self._built: dict[int, Batches] = {}
         self._chosen: dict[int, list[plan.Scan]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
+        self._read_whole: set[int] = set()
+        """The scans of a query that will run to their end, by `id()`."""
         self._among_changes = self._in_merge = False
         self._is_deep = False
         self._keeps_rows = False
@@ -163,6 +166,7 @@ class Builder:
                 at_once = self._at_once(node.input)
                 if at_once is not None:
                     return select_at_once(at_once, long_ordinals(node.input.columns))
+                self._read_whole.update(map(id, scans_read_whole(node.input)))
                 return select(self.query(node.input), long_ordinals(node.input.columns))
             case plan.Insert():
                 return self._insert(node)
@@ -517,7 +521,9 @@ class Builder:
         rows, path = self.tables[node.table.key], node.path
         if node.bare:
             rows = rows.without_values()
-        give = _given(node)
+        # A range with an open end can begin with the deleted rows of a queue, which only small batches skip.
+        is_closed = isinstance(access := node.access, plan.KeyRange) and bool(access.low and access.high)
+        give = _given(node, in_full_batches=is_closed and id(node) in self._read_whole)
         if path is None:
             table = scan(rows, None, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node.search, table, give)
@@ -743,11 +749,9 @@ def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
     return key_range(path, values, len(access.prefix), *inclusive)
 
 
-def _given(node: plan.Scan) -> Given:
+def _given(node: plan.Scan, *, in_full_batches: bool = False) -> Given:
     decoder, with_key = scan_decoder(node.table, node.unused), node.key is not None
-    return Given(
-        reverse=node.reverse, with_key=with_key, is_locked=with_key and node.is_locked, bare=node.bare, decoder=decoder
-    )
+    return Given(node.reverse, with_key, with_key and node.is_locked, node.bare, decoder, in_full_batches)
 
 
 def _computed(node: plan.Filter | plan.Project) -> RowsFunction:

@@ -42,7 +42,7 @@ def _can_be_long(type_: SqlType) -> bool:
 
 
 def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
-    """A statement that returns the rows of an operator in full batches.
+    """A statement that returns the rows of an operator, and joins small batches.
 
     It raises `ProgramLimitExceededError` for a row that is too large.
 
@@ -54,14 +54,16 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
         count = size = 0
         waiting: list[Row] = []
         for batch in source(context):
+            if waiting and len(waiting) + len(batch) > ROWS_PER_BATCH:
+                yield waiting
+                waiting, size = [], 0
+            count += len(batch)
             waiting, size = waiting + batch if waiting else batch, size + _size(batch, long)
             if len(waiting) >= ROWS_PER_BATCH or size >= BYTES_PER_BATCH:
-                count += len(waiting)
                 fits = len(waiting) <= ROWS_PER_BATCH and size < BYTES_PER_BATCH
                 yield from (waiting,) if fits else _sized(waiting, long)
                 waiting, size = [], 0
         if waiting:
-            count += len(waiting)
             yield waiting
         return Completion(f"{tag} {count}" if tag == "SELECT" else tag, count)
 

@@ -31,6 +31,7 @@ class Given(Frozen):
         with_key: with the row's key as an additional last value.
         is_locked: the statement changes or locks them. They have their keys.
         bare: without values, so that an index scan does not read the rows.
+        in_full_batches: from the first batch on, because all rows will be read.
     """
 
     reverse: bool
@@ -38,6 +39,7 @@ class Given(Frozen):
     is_locked: bool
     bare: bool
     decoder: Decoder
+    in_full_batches: bool = False
 
 
 def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) -> Batches:
@@ -67,7 +69,7 @@ def _between(
             low,
             high,
             reverse=give.reverse,
-            first=_FIRST_STEP,
+            first=ROWS_PER_BATCH if give.in_full_batches else _FIRST_STEP,
             longest=ROWS_PER_BATCH,
             decoder=decoder,
             all_keys=give.with_key,

@@ -136,7 +136,7 @@ def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionConte
             for sort_pass in needed:
                 pause_if_due()
                 order.sort(key=sort_pass.keys_of(piece, context).__getitem__, reverse=sort_pass.descending)
-            yield [piece[ordinal] for ordinal in order]
+            yield list(map(piece.__getitem__, order))
         else:
             parts = _distributed(piece, needed[-1].keys_of, context)
             found = [(part, needed[:-1] if number % 2 else needed) for number, part in enumerate(parts) if part]

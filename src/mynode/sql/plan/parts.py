@@ -104,6 +104,32 @@ def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
         waiting.extend(inputs(node))
 
 
+def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, bool]:
+    """For the first and the second input, whether the node reads all their rows."""
+    match node:
+        case plan.Limit() | plan.TiedLimit() | plan.Recursion():
+            return False, False
+        case plan.Sort() | plan.Aggregation():
+            return True, True
+        case plan.Join():
+            return is_read_whole, True
+        case plan.Apply():
+            return is_read_whole, not isinstance(node.question, plan.AnyRow)
+        case plan.LookupJoin():
+            return is_read_whole, False
+    return is_read_whole, is_read_whole
+
+
+def scans_read_whole(top: plan.QueryNode) -> Iterator[plan.Scan]:
+    """The scans of which all rows are read, if those of `top` are."""
+    waiting = [(top, True)]
+    while waiting:
+        node, is_read_whole = waiting.pop()
+        if is_read_whole and isinstance(node, plan.Scan):
+            yield node
+        waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
+
+
 def looked_up(condition: Expression) -> tuple[tuple[tuple[Expression, Expression], ...], Expression | None]:
     """Splits the condition of a `Filter` with kept rows into what a hash table can look up, and the rest.
 

@@ -20,7 +20,7 @@ from mynode.sql.execution.scan import Limits
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression
-from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.types import INTEGERS, NUMERIC, Row
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
@@ -56,7 +56,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
                 yield node, scans
                 waiting += [(below, True) for each in part for below in _inputs(each) if not has_vector_form(below)]
                 continue
-        waiting += zip(inputs(node), _are_read_whole(node, is_read_whole), strict=False)
+        waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
 
 
 def _is_large(node: plan.QueryNode) -> bool:
@@ -85,22 +85,6 @@ def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
 
 def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
     return (node.left,) if isinstance(node, plan.LookupJoin) else inputs(node)
-
-
-def _are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, bool]:
-    """For the first and the second input, whether the node reads all their rows."""
-    match node:
-        case plan.Limit() | plan.TiedLimit() | plan.Recursion():
-            return False, False
-        case plan.Sort() | plan.Aggregation():
-            return True, True
-        case plan.Join():
-            return is_read_whole, True
-        case plan.Apply():
-            return is_read_whole, not isinstance(node.question, plan.AnyRow)
-        case plan.LookupJoin():
-            return is_read_whole, False
-    return is_read_whole, is_read_whole
 
 
 def has_vector_form(node: plan.QueryNode) -> bool:
