@@ -10,7 +10,10 @@ A time of day is from 00:00:00 to 23:59:59.999999, as in Python. So PostgreSQL's
 from __future__ import annotations
 
 from datetime import UTC, date, datetime, time, timedelta, timezone
+from functools import lru_cache
 from typing import Final
+
+from msgspec import json
 
 from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.values.infinite_times import (
@@ -131,7 +134,7 @@ def from_microseconds(count: int, *, aware: bool) -> datetime:
     Args:
         aware: whether the time has a time zone, which is UTC.
     """
-    return (EPOCH_UTC if aware else EPOCH) + timedelta(microseconds=count)
+    return (EPOCH_UTC if aware else EPOCH) + timedelta(0, 0, count)
 
 
 def rounded_to(value: datetime, digits: int) -> datetime:
@@ -167,16 +170,23 @@ def format_datetime(value: date) -> str:
     if not isinstance(value, datetime) or isinstance(value, Infinite):
         return value.isoformat()
     if value.tzinfo is None:
-        text = value.isoformat(" ")
-        return text.rstrip("0") if value.microsecond else text
+        return _on_the_clock(value)
     offset = offset_at(value)
     try:
-        return format_datetime(value.replace(tzinfo=None) + offset) + format_offset(offset)
+        return _on_the_clock(value + offset) + format_offset(offset)
     except OverflowError:  # In this zone, the moment is on the day after Python's last day, or before its first.
         clock = format_time(after_midnight(since_midnight(value.time()) + offset)) + format_offset(offset)
         return f"0001-12-31 {clock} BC" if value.year == 1 else f"10000-01-01 {clock}"
 
 
+def _on_the_clock(value: datetime) -> str:
+    """The day and the time without the zone. `isoformat` takes ten times as long as JSON's encoder."""
+    is_plain = type(value) is datetime and value.tzinfo in (None, UTC)
+    text = json.encode(value)[1:].decode().replace("T", " ") if is_plain else value.isoformat(" ")
+    return text[:26].rstrip("0") if value.microsecond else text[:19]
+
+
+@lru_cache(64)
 def format_offset(offset: timedelta) -> str:
     """`+00` or `+05:30`. Historical offsets can also have seconds."""
     seconds = round(offset.total_seconds())

@@ -337,4 +337,8 @@ def unpack_stored(code: int, data: bytes) -> Value:
         return _stored_date(data)
     if code == NUMERIC_CODE and data[-1] <= _LAST_DIGIT:
         return Decimal(data.decode())
+    if code in (TIMESTAMPTZ_CODE, TIMESTAMP_CODE) and not data[0]:  # from 1970 to 4253
+        return from_microseconds(int.from_bytes(data), aware=code == TIMESTAMPTZ_CODE)
+    if code == UUID_CODE:
+        return uuid.UUID(int=int.from_bytes(data))
     return unpack_value(code, data)

@@ -301,11 +301,14 @@ def format_float(value: float, sure_digits: int = _FLOAT_DIGITS) -> str:
     Args:
         sure_digits: how many digits the type always keeps. A number with more of them has an exponent.
     """
+    extra = styles().float_digits
+    if extra >= 1 and 1e-4 <= abs(value) < 10.0**sure_digits:  # Python writes no exponent for these either.
+        return repr(value).removesuffix(".0")
     if value != value:
         return "NaN"
     if math.isinf(value):
         return "Infinity" if value > 0 else "-Infinity"
-    if (extra := styles().float_digits) < 1:
+    if extra < 1:
         return f"{value:.{max(1, sure_digits + extra)}g}"
     sign = "-" if math.copysign(1.0, value) < 0 else ""
     mantissa, _, exponent_text = repr(abs(value)).partition("e")

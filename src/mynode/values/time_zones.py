@@ -91,6 +91,7 @@ _WITH_SUMMER_TIME: Final = {
 _POSIX: Final = re.compile(r"(?:[A-Za-z]*|<[A-Za-z0-9:+-]+>)([+-]?)(\d{1,2})(?::(\d\d)(?::(\d\d))?)?", re.ASCII)
 _OFFSET: Final = re.compile(r"([+-])\s*(\d+)(?::(\d*)(?::(\d*))?)?")
 _LONGEST_NAME: Final = 255
+_NO_OFFSET: Final = timedelta()
 _FIRST_SAFE: Final = datetime(1, 1, 2, tzinfo=UTC)
 _LAST_SAFE: Final = datetime(9999, 12, 30, tzinfo=UTC)
 MAX_ZONE_HOURS: Final = 15
@@ -133,7 +134,7 @@ def offset_at(moment: datetime) -> timedelta:
     """How far the session's time zone is east of UTC at a moment."""
     zone = _SESSION_ZONE.get()
     if zone is UTC:
-        return timedelta()
+        return _NO_OFFSET
     if (
         not _FIRST_SAFE <= moment <= _LAST_SAFE
     ):  # The local time may not exist in Python. No zone changes on those days.

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import UTC
 from functools import partial
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -13,7 +16,7 @@ from mynode.base.sql_errors import (
     NumericOutOfRangeError,
     SqlError,
 )
-from mynode.values.text import check_text, format_float, parse_text, parse_texts
+from mynode.values.text import check_text, format_float, format_text, parse_text, parse_texts
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, OID, REAL, SMALLINT, SqlType, type_from_text
 
 
@@ -90,10 +93,12 @@ def test_text_that_cannot_be_stored(text: str) -> None:
         (0.1, "0.1"),
         (-1234.5, "-1234.5"),
         (1e14, "100000000000000"),
+        (999999999999999.9, "999999999999999.9"),
         (1e15, "1e+15"),
         (123456789012345678.0, "1.2345678901234568e+17"),
         (1e16, "1e+16"),
         (0.0001, "0.0001"),
+        (-0.00009999, "-9.999e-05"),
         (0.00001234, "1.234e-05"),
         (5e-324, "5e-324"),
         (1.7976931348623157e308, "1.7976931348623157e+308"),
@@ -142,3 +147,9 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
     ):
         single = outcome(lambda text=text: [None, parse_text(text, type_)])
         assert outcome(partial(parse_texts, [None, text], type_)) == single
+
+
+@given(st.datetimes())
+def test_timestamps_are_written_as_iso_without_trailing_zeros(value) -> None:
+    expected = value.isoformat(" ").rstrip("0") if value.microsecond else value.isoformat(" ")
+    assert (format_text(value), format_text(value.replace(tzinfo=UTC))) == (expected, expected + "+00")
