@@ -89,7 +89,9 @@ EXCHANGES = [
 
 
 @asynccontextmanager
-async def connected(directory: Path, *, lends: bool) -> AsyncIterator[tuple[PostgresServer, trio.SocketStream]]:
+async def connected(
+    directory: Path, *, lends: bool, buffer_bytes: int = 4_096
+) -> AsyncIterator[tuple[PostgresServer, trio.SocketStream]]:
     async with open_embedded(directory) as transport, trio.open_nursery() as nursery:
         switchboard = Switchboard(transport.sessions)
         nursery.start_soon(switchboard.run)
@@ -97,7 +99,7 @@ async def connected(directory: Path, *, lends: bool) -> AsyncIterator[tuple[Post
         with socket.create_server(("127.0.0.1", 0)) as listener:
             client = await trio.open_tcp_stream(*listener.getsockname())
             accepted = trio.socket.from_stdlib_socket(listener.accept()[0])
-        accepted.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4_096)
+        accepted.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, buffer_bytes)
         nursery.start_soon(server.serve, trio.SocketStream(accepted))
         async with client:
             with trio.fail_after(60):

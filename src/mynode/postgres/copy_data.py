@@ -14,11 +14,11 @@ Binary data begins with a signature of 11 bytes, 4 bytes of flags, and the lengt
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from itertools import accumulate, chain
 from struct import Struct
-from typing import Final, NoReturn, TypeAlias
+from typing import Final, NamedTuple, NoReturn, TypeAlias
 
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
 from mynode.base.pausing import pause_if_due
@@ -525,6 +525,18 @@ def _meant(found: re.Match[bytes]) -> bytes:
 # --- writing ---------------------------------------------------------------------------------------------------------
 
 
+_NEED_ESCAPES: Final = b"\\\b\f\n\r\t\v"
+
+
+class TextFormat(NamedTuple):
+    """How COPY writes a line. `escape` replaces each of the `special` bytes by two."""
+
+    delimiter: bytes
+    null: bytes
+    special: bytes
+    escape: Callable[[bytes], bytes]
+
+
 class CopyWriter:
     """Converts rows of encoded values to the data of a COPY TO. Each row is a piece of its own, as clients expect.
 
@@ -541,7 +553,7 @@ class CopyWriter:
         self._always_quoted = _chosen(options.force_quote, columns)
         self._is_alone = len(columns) == 1
         quote, escape = options.quote.encode(), options.escape.encode()
-        special = b"\\\\\b\f\n\r\t\v" if options.format is ast.CopyFormat.TEXT else b"\r\n" + re.escape(quote)
+        special = re.escape(_NEED_ESCAPES) if options.format is ast.CopyFormat.TEXT else b"\r\n" + re.escape(quote)
         self._special = re.compile(b"[" + special + re.escape(self._delimiter) + b"]")
         self._quote, self._escape = quote, escape
         self.first = self._first([name.encode() for name in columns])
@@ -601,6 +613,13 @@ class CopyWriter:
             raise UntranslatableCharacterError(
                 f'character "{error.object[error.start]}" has no equivalent in the encoding of this COPY'
             ) from None
+
+    @property
+    def text_format(self) -> TextFormat | None:
+        """None unless the options ask for the text format in UTF-8."""
+        if self._options.format is not ast.CopyFormat.TEXT or self._options.encoding != "utf-8":
+            return None
+        return TextFormat(self._delimiter, self._null, _NEED_ESCAPES + self._delimiter, partial(self._in_text, 0))
 
     def plain_rows(self, columns: Sequence[Sequence[str | None]]) -> list[str] | None:
         """The data of many rows, unless a value needs quotes or escapes. Each character stands for a byte."""

@@ -22,12 +22,13 @@ from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
 from mynode.postgres.exchange import RECEIVE_BYTES, Exchange
-from mynode.postgres.formats import decoder, shape
+from mynode.postgres.formats import Encode, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
-from mynode.postgres.rows import column_texts, copy_data
+from mynode.postgres.rows import column_texts, copy_data, stored_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
+from mynode.relation.records import StoredRows
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
@@ -88,7 +89,7 @@ class Copying:
     async def _give(self, copy: ast.Copy, *, is_last: bool) -> int:
         query = copy.query or await self._select(copy)
         await self._session.enter(query, is_last=is_last)
-        self._session.start(query)
+        self._session.start(query, takes_records=copy.options.format is ast.CopyFormat.TEXT)
         out, is_binary = self._exchange, copy.options.format is ast.CopyFormat.BINARY
         writer: CopyWriter | None = None
         count, first = 0, b""
@@ -112,10 +113,9 @@ class Copying:
                 await send_long(out, b"d", partial(writer.long_row, first, encoded(encoders, rows[0])))
                 first, rows = b"", ()
             start = len(out.replies)
-            by_column = list(map(column_texts, encoders, zip(*rows, strict=True))) if not is_binary else []
-            if (lines := writer.plain_rows(by_column)) is not None:
-                out.replies += copy_data(lines)
-            for row in rows if lines is None else ():
+            if plain := None if is_binary else _plain_rows(writer, encoders, rows):
+                out.replies += plain
+            for row in () if plain else rows:
                 values = [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
                 out.replies += replies.copy_data(first + writer.row(values))
                 first = b""
@@ -348,3 +348,12 @@ def _table(copy: ast.Copy) -> str:
     if table is None:
         raise AssertionError("a COPY of a query has no table")
     return ".".join(always_quoted(part) for part in (table.database, table.schema, table.name) if part is not None)
+
+
+def _plain_rows(writer: CopyWriter, encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes | None:
+    """The messages for these rows; None if they must be written one by one."""
+    form = writer.text_format
+    if form is not None and type(rows) is StoredRows and (data := stored_rows.copy_data(encoders, rows, form)):
+        return data
+    lines = writer.plain_rows(list(map(column_texts, encoders, zip(*rows, strict=True))))
+    return None if lines is None else copy_data(lines)

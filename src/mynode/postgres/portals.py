@@ -179,7 +179,12 @@ class Portals:
         statement = portal.statement
         known = () if portal.tells_columns else statement.known_columns
         self._session.start(
-            statement.sql, portal.parameters, portal=request, types=statement.parameter_types, known_columns=known
+            statement.sql,
+            portal.parameters,
+            portal=request,
+            types=statement.parameter_types,
+            known_columns=known,
+            takes_records=1 not in portal.formats,
         )
 
     def _complete(self, portal: Portal) -> None:
@@ -257,6 +262,8 @@ class Portals:
             elif reply.columns is not None or (reply.is_final and portal.tells_columns):
                 self._take_columns(portal, reply.columns or (), is_simple=is_simple)
             encoders, rows = portal.encoders, reply.rows
+            if len(rows) <= room:
+                return [data_rows(encoders, rows)]
             return [data_rows(encoders, rows[:room]), *[data_rows(encoders, (row,)) for row in rows[room:]]]
         except MyNodeError as error:
             if self._session.is_in_transaction or first_word(portal.statement.sql) == "SELECT":

@@ -155,7 +155,7 @@ class Rounds:
             return None
         self._outcome = None
         known = () if codec.tells_columns else statement.known_columns
-        return self._session.request(statement.sql, self._values, codec.types, known)
+        return self._session.request(statement.sql, self._values, codec.types, known, 1 not in codec.formats)
 
     def _bind(self, statement: Statement, keeper: Statement, data: bytes, before: bytes) -> bool:
         codec = keeper.codec

@@ -12,12 +12,20 @@ from decimal import Decimal
 from itertools import repeat
 from operator import add, countOf
 from struct import Struct
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
+from uuid import UUID
 
 from msgspec import json
 
+from mynode.base.process.imports import LateModule
 from mynode.postgres.formats import Encode, Padded, text_of
+from mynode.relation.records import StoredRows
 from mynode.session.api import Row
+
+if TYPE_CHECKING:
+    from mynode.postgres import stored_rows as stored_rows
+else:
+    stored_rows = LateModule("mynode.postgres.stored_rows", "large results")
 
 _FEW_ROWS: Final = 8
 _LENGTHS_KEPT: Final = 1_024
@@ -37,14 +45,14 @@ class _Lengths(dict[int, str]):
 
 
 _length: Final = _Lengths().__getitem__
-_PLAIN: Final = frozenset((int, str, Decimal, date))
+_PLAIN: Final = frozenset((int, str, Decimal, date, UUID))
 
 
 def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
     """The messages for these rows, each of which has a value for each encoder. Raises what the encoders raise."""
     count = len(encoders)
     if len(rows) > _FEW_ROWS and count:
-        return _by_column(encoders, rows)
+        return (type(rows) is StoredRows and stored_rows.data_rows(encoders, rows)) or _by_column(encoders, rows)
     messages: list[bytes] = []
     for row in rows:
         parts: list[bytes] = []
@@ -111,7 +119,7 @@ def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
         return values if "".join(values).isascii() else None
     if kind is int:
         return json.encode(values)[1:-1].decode().split(",")
-    if kind is date:
+    if kind in (date, UUID):
         return json.encode(values)[2:-2].decode().split('","')
     texts = list(map(str, values))
     return None if "E" in "".join(texts) else texts  # SQL writes no exponents.

@@ -202,6 +202,7 @@ class PostgresSession:
         types: TypeNames = (),
         known_columns: tuple[ColumnInfo, ...] = (),
         at_start: bool = False,
+        takes_records: bool = False,
     ) -> None:
         """Send a statement to the session.
 
@@ -226,14 +227,26 @@ class PostgresSession:
             runs_ahead=runs_ahead,
             known_columns=known_columns,
             at_start=at_start,
+            takes_records=takes_records,
         )
         self.connection.submit([request])
 
-    def request(self, sql: str, parameters: Row, types: TypeNames, known: tuple[ColumnInfo, ...]) -> StatementRequest:
+    def request(
+        self, sql: str, parameters: Row, types: TypeNames, known: tuple[ColumnInfo, ...], takes_records: bool
+    ) -> StatementRequest:
         """Like `start` while no statement runs, but the caller submits the request."""
         self._sequence = sequence = self._sequence + 1
         return StatementRequest(
-            self._id, sequence, sql, parameters, NO_TIMEOUT_MS, False, 0, parameter_types=types, known_columns=known
+            self._id,
+            sequence,
+            sql,
+            parameters,
+            NO_TIMEOUT_MS,
+            False,
+            0,
+            parameter_types=types,
+            known_columns=known,
+            takes_records=takes_records,
         )
 
     def accept(self, reply: StatementReply, status: TransactionStatus) -> bool:

@@ -15,7 +15,7 @@ In most tables, the slot of every column is its ordinal. One call of C code then
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Iterator, Sequence, Set
 from functools import partial
 from operator import itemgetter
 from struct import Struct
@@ -56,6 +56,32 @@ def decode_records(records: Sequence[bytes]) -> list[Row]:
 
 def _joined(records: Sequence[bytes]) -> bytes:
     return _ARRAY.pack(_ARRAY_CODE, len(records)) + b"".join(records)
+
+
+class StoredRows(Sequence[Row]):
+    """Rows that are still records. Looking at one of them decodes all.
+
+    Attributes:
+        slots: for each value of a row, its slot in the record. No value is of a composite type.
+    """
+
+    __slots__ = ("_decode", "_rows", "records", "slots")
+
+    def __init__(
+        self, records: Sequence[bytes], slots: Sequence[int], decode: Callable[[Sequence[bytes]], list[Row]]
+    ) -> None:
+        self.records, self.slots, self._decode = records, slots, decode
+        self._rows: list[Row] = []
+
+    def __len__(self) -> int:
+        return len(self.records)
+
+    def __getitem__(self, index: Any) -> Any:
+        self._rows = self._rows or self._decode(self.records)
+        return self._rows[index]
+
+    def __iter__(self) -> Iterator[Row]:
+        return iter(self[:])
 
 
 ROW_CACHE: Final = RowCache(decode_records, estimated_bytes)

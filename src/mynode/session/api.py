@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import Final, TypeAlias
 
@@ -62,6 +62,7 @@ class StatementRequest(Frozen):
             succeeds.
         known_columns: the columns that the client remembers from an earlier description; see `check_columns`.
         at_start: whether this SET comes from the client's start-up. RESET then returns to its value.
+        takes_records: whether the rows of a reply may be `StoredRows`. This is never sent over the network.
     """
 
     session_id: SessionId
@@ -80,6 +81,7 @@ class StatementRequest(Frozen):
     runs_ahead: bool = False
     known_columns: tuple[ColumnInfo, ...] = ()
     at_start: bool = False
+    takes_records: bool = False
 
 
 def short_id(session: SessionId) -> str:
@@ -193,7 +195,7 @@ class StatementReply(Frozen):
     sequence: int
     version: Version
     columns: tuple[ColumnInfo, ...] | None = None
-    rows: tuple[Row, ...] | list[Row] = ()
+    rows: Sequence[Row] = ()
     completion: Completion | None = None
     error: ErrorInfo | None = None
     transaction: TransactionStatus | None = None

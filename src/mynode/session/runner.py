@@ -59,7 +59,7 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.late import policies
 from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
-from mynode.sql.execution.context import Execution, ExecutionContext
+from mynode.sql.execution.context import Execution, ExecutionContext, Export
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.work_memory import allowance
 from mynode.sql.syntax import ast
@@ -356,15 +356,16 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> Steps[None]:
         """Run a statement and send its rows as they come. This is for queries without locks. Raises its `SqlError`."""
-        run, prepared = self._started(request, parsed, transaction, now)
-        yield from self.send(request, transaction.view.version, prepared.columns, run)
+        run, prepared, context = self._started(request, parsed, transaction, now)
+        export = prepared.export(context) if request.takes_records else None
+        yield from self.send(request, transaction.view.version, prepared.columns, export or run)
 
     def send(
-        self, request: StatementRequest, version: Version, columns: tuple[ColumnInfo, ...] | None, run: Execution
+        self, request: StatementRequest, version: Version, columns: tuple[ColumnInfo, ...] | None, run: Export
     ) -> Steps[None]:
         """Send the rows of an execution as they come, and the final reply."""
         columns = columns or None
-        held: list[Row] = []
+        held: Sequence[Row] = []
         while True:
             try:
                 batch = next(run)
@@ -396,7 +397,7 @@ class Runner:
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             catalog = self._engine.catalog(transaction)
             return Collected(change_databases(transaction, parsed.control, catalog).completion)
-        run, prepared = self._started(request, parsed, transaction, now)
+        run, prepared, _ = self._started(request, parsed, transaction, now)
         batches = KeptBatches()
         while True:
             try:
@@ -442,11 +443,11 @@ class Runner:
 
     def _started(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
-    ) -> tuple[Execution, PreparedStatement]:
+    ) -> tuple[Execution, PreparedStatement, ExecutionContext]:
         prepared = self._prepared(request, parsed, transaction)
         if self.data.tracing is not None:
             self.data.tracing.mark(Point.PLANNED)
-        run = prepared.run(self._context(transaction, request.parameters, now))
+        run = prepared.run(context := self._context(transaction, request.parameters, now))
         if request.more and isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete):
             known = {python_types(request.parameters): prepared}
 
@@ -464,7 +465,7 @@ class Runner:
 
             every = (request.parameters, *request.more)
             run = repeated(run, every, begin, begin_all, transaction, self.now)
-        return run, prepared
+        return run, prepared, context
 
     # --- the final reply ---------------------------------------------------------------------------------------------
 
@@ -514,7 +515,7 @@ class Runner:
         request: StatementRequest,
         version: Version,
         columns: tuple[ColumnInfo, ...] | None = None,
-        rows: tuple[Row, ...] | list[Row] = (),
+        rows: Sequence[Row] = (),
         completion: Completion | None = None,
         error: ErrorInfo | None = None,
     ) -> StatementReply:

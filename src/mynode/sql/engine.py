@@ -72,7 +72,7 @@ from mynode.sql.binding.parameters import (
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.execution.build import Builder
-from mynode.sql.execution.context import Execute, Execution
+from mynode.sql.execution.context import Execute, Execution, Export
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
@@ -439,7 +439,7 @@ class _Planned(Frozen):
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether the plan can be better with literals instead of the parameters.
         needs: the privileges that it needs.
-        insert_all, uses_routines: see `Builder`.
+        export, insert_all, uses_routines: see `Builder`.
         writes: whether it locks rows, or calls a function that can write, perhaps through a view.
         intents: see `LockNotes`.
         column_types: for a statement inside a routine, the types of `columns`.
@@ -453,6 +453,7 @@ class _Planned(Frozen):
     needs_literals: bool
     needs: Needs
     execute: Execute
+    export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
     insert_all: Callable[[], Callable[[Sequence[Row]], Execute] | None]
     uses_routines: bool
     writes: bool
@@ -556,6 +557,7 @@ def _plan(
         needs_literals,
         needs,
         execute,
+        export=cache(partial(builder.export, node)),
         insert_all=cache(partial(builder.insert_all, node)),
         uses_routines=builder.uses_routines,
         writes=writes and not only_explains,
@@ -675,6 +677,7 @@ class PreparedStatement:
     __slots__ = (
         "_convert",
         "_execute",
+        "_export",
         "_insert_all",
         "_intents",
         "_load_catalog",
@@ -711,6 +714,7 @@ class PreparedStatement:
         self._views = planned.views
         self._convert = convert
         self._execute = planned.execute
+        self._export = planned.export
         self._insert_all = planned.insert_all
         self._text_types = planned.parameter_types if are_texts(value_types) else None
         self._load_catalog = load_catalog
@@ -758,6 +762,11 @@ class PreparedStatement:
         context.load_catalog = self._load_catalog
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)
+
+    def export(self, context: ExecutionContext) -> Export | None:
+        """After `run` with this context: an execution to use instead, if it can return the rows as records."""
+        export = self._export()
+        return None if export is None else export(context)
 
     def run_for_all(
         self, rows: Sequence[Row], prepared: Callable[[Row], PreparedStatement], context: ExecutionContext

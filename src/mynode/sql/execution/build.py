@@ -47,6 +47,7 @@ from mynode.sql.execution.context import (
     Execute,
     Execution,
     ExecutionContext,
+    Export,
     PerRow,
     RowsOf,
     letting_go,
@@ -62,7 +63,7 @@ from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.sort import SortPass, sorted_rows
-from mynode.sql.execution.vectors.choice import chosen_parts, if_large
+from mynode.sql.execution.vectors.choice import chosen_parts, if_large, is_large, picked_columns
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
@@ -88,8 +89,10 @@ from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYP
 
 if TYPE_CHECKING:
     from mynode.sql.execution.vectors import build as vectors
+    from mynode.sql.execution.vectors import export as exports
 else:
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
+    exports = LargeLateModule("mynode.sql.execution.vectors.export", "large scans")
 
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
@@ -284,6 +287,23 @@ class Builder:
                     return partitions.insert_all(node, self._partitioned, compute)
                 return lambda rows: changes.insert(target, lambda context: iter((compute(rows, context),)), None)
         return None
+
+    def export(self, node: plan.Plan) -> Callable[[ExecutionContext], Export | None] | None:
+        """For a query that only picks columns of a range of a table: a function that returns the rows as records.
+
+        It returns None for a range that is not worth loading numpy.
+        """
+        if not isinstance(node, plan.Select) or (picked := picked_columns(node.input)) is None:
+            return None
+        (table, ordinals), long = picked, long_ordinals(node.input.columns)
+        rows, limits = self.tables[table.table.key], self.limits(table)
+
+        def run(context: ExecutionContext) -> Export | None:
+            transaction, keys = context.transaction.for_scan(), limits(context)
+            is_worth_it = keys[0] < keys[1] and is_large(transaction, keys)
+            return exports.exported(rows, ordinals, long, transaction, keys) if is_worth_it else None
+
+        return run
 
     def _returning(self, node: plan.Insert | plan.Update | plan.Delete) -> Returning | None:
         guard = self._guards(node, plan.Moment.WRITTEN).get(plan.Moment.WRITTEN)

@@ -267,6 +267,9 @@ PerRow: TypeAlias = Callable[[Sequence[Row], ExecutionContext], list[Row]]
 Execution: TypeAlias = Generator[list[Row], None, Completion]
 """A running statement. It yields batches of at most `limits.ROWS_PER_BATCH` rows, and returns its `Completion`."""
 
+Export: TypeAlias = Generator[Sequence[Row], None, Completion]
+"""Like `Execution`, but a batch can also be `StoredRows`, which may be longer."""
+
 Execute: TypeAlias = Callable[[ExecutionContext], Execution]
 """The executable form of a statement."""
 

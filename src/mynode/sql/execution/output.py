@@ -61,7 +61,7 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
             waiting, size = waiting + batch if waiting else batch, size + _size(batch, long)
             if len(waiting) >= ROWS_PER_BATCH or size >= BYTES_PER_BATCH:
                 fits = len(waiting) <= ROWS_PER_BATCH and size < BYTES_PER_BATCH
-                yield from (waiting,) if fits else _sized(waiting, long)
+                yield from (waiting,) if fits else sized(waiting, long)
                 waiting, size = [], 0
         if waiting:
             yield waiting
@@ -78,7 +78,7 @@ def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
         rows = rows_of(context)
         if rows:
             if can_be_too_large:
-                _sized(rows, long)
+                sized(rows, long)
             yield rows
         return Completion(f"SELECT {len(rows)}", len(rows))
 
@@ -140,11 +140,11 @@ class Returning:
         Raises `ProgramLimitExceededError` for a row that is too large, and the errors of `KeptBatches.add`.
         """
         if rows:
-            for batch in _sized(self._compute(rows, context), self._long):
+            for batch in sized(self._compute(rows, context), self._long):
                 returned.add(batch)
 
 
-def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
+def sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
     """The rows in batches that respect the row limit and, approximately, the byte limit."""
     size = sum([rows[0][ordinal].__sizeof__() for ordinal in long]) if len(rows) == 1 else _size(rows, long)
     if len(rows) == 1 and size > MAX_RESULT_ROW_BYTES:
@@ -155,7 +155,7 @@ def _sized(rows: list[Row], long: list[int]) -> list[list[Row]]:
     if (len(rows) <= ROWS_PER_BATCH and size <= BYTES_PER_BATCH) or len(rows) == 1:
         return [rows]
     middle = len(rows) // 2
-    return [*_sized(rows[:middle], long), *_sized(rows[middle:], long)]
+    return [*sized(rows[:middle], long), *sized(rows[middle:], long)]
 
 
 def _size(rows: list[Row], long: list[int]) -> int:

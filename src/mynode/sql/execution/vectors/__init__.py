@@ -22,5 +22,6 @@ that: whatever has no exact form for vectors is left to the code for rows, be it
 | `expressions`, `arithmetic` | values and conditions |
 | `keys` | numbers for equal keys, which take the place of hash tables |
 | `joins`, `aggregation`, `spilling` | the operators that hold rows |
+| `export` | records as the result of a plain scan |
 | `build` | from plan nodes to operators |
 """

@@ -13,7 +13,8 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.relation.paths import access_paths
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.paths import KeyLimits, access_paths
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import Limits
@@ -21,7 +22,7 @@ from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression
 from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import INTEGERS, NUMERIC, Row
+from mynode.values.types import INTEGERS, NUMERIC, Row, has_rows
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
@@ -69,11 +70,29 @@ def if_large(ranges: Sequence[Limits], by_vectors: Callable[[], Batches], by_row
     """An operator that uses vectors in the executions in which one of these ranges has many rows."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        count = context.transaction.view.tree.estimated_count
-        is_large = not ranges or any(count(*limits(context)) > LARGE_ROWS for limits in ranges)
-        return (by_vectors() if is_large else by_rows)(context)
+        has_many = not ranges or any(is_large(context.transaction, limits(context)) for limits in ranges)
+        return (by_vectors() if has_many else by_rows)(context)
 
     return run
+
+
+def is_large(transaction: Transaction, limits: KeyLimits) -> bool:
+    """Whether there seem to be more than `LARGE_ROWS` rows between these keys."""
+    return transaction.view.tree.estimated_count(*limits) > LARGE_ROWS
+
+
+def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
+    """If the node only picks columns of a scan that may be large: the scan, and the ordinals of these columns."""
+    scan, values = (
+        (node.input, node.values) if isinstance(node, plan.Project) else (node, map(ColumnValue, node.columns))
+    )
+    if not (isinstance(scan, plan.Scan) and _is_large(scan)) or scan.bare:
+        return None
+    stored: list[Expression] = [ColumnValue(each) for each in scan.table_columns]
+    ordinals = [stored.index(value) if value in stored else -1 for value in values]
+    if min(ordinals, default=-1) < 0 or any(has_rows(scan.table_columns[each].type) for each in ordinals):
+        return None
+    return scan, ordinals
 
 
 def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:

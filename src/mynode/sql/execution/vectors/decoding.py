@@ -34,7 +34,7 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.values.types import has_rows
 
-_NIL: Final = 0xC0
+NIL: Final = 0xC0
 _ARRAY_16: Final = 0xDC
 _EXT_8: Final = 0xC7
 _WORD: Final = 8
@@ -46,7 +46,7 @@ _PAYLOADS: Final = {
     **{0xD0 + power: 2**power for power in range(4)},
     **{0xD4 + power: 1 + 2**power for power in range(5)},
     **{0xA0 + length: length for length in range(32)},
-    **dict.fromkeys((*range(0x80), *range(0xE0, 0x100), _NIL, 0xC2, 0xC3), 0),
+    **dict.fromkeys((*range(0x80), *range(0xE0, 0x100), NIL, 0xC2, 0xC3), 0),
     0xCA: 4,
     0xCB: 8,
 }
@@ -77,7 +77,7 @@ def _tables() -> tuple[Array, Array, Array]:
             signs[tag] = 2 ** (bits - 1)
     for tag, header in _SHORT.items():
         sizes[:, tag] = header + np.arange(256)
-    masks[[_NIL, 0xC2, 0xC3]] = 0, 1, 1
+    masks[[NIL, 0xC2, 0xC3]] = 0, 1, 1
     return sizes.ravel(), masks, signs
 
 
@@ -87,11 +87,11 @@ _SIZES, _MASKS, _SIGNS = _tables()
 @cache
 def _expected(kind: Kind) -> Array:
     tags = np.zeros(256, bool)
-    tags[[*_TAGS[kind], _NIL]] = True
+    tags[[*_TAGS[kind], NIL]] = True
     return tags
 
 
-class _Buffer:
+class Buffer:
     """The bytes of records, which can be read at any offset as a byte, a pair of bytes, or a big-endian word."""
 
     def __init__(self, records: Sequence[bytes]) -> None:
@@ -101,6 +101,7 @@ class _Buffer:
         self._words: Array = np.ndarray(len(self.data) - _WORD + 1, np.int64, self.data, strides=(1,))
 
     def words(self, offsets: Array) -> Array:
+        """The words that begin at these offsets."""
         return self._words[offsets].view(">i8").astype(np.int64)
 
     def ends(self, starts: Array) -> Array | None:
@@ -121,8 +122,8 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
     columns = [table.table.columns[ordinal] for ordinal in ordinals]
     if not columns:
         return []
-    buffer = _Buffer(records)
-    offsets = _offsets(buffer, records, max(column.slot for column in columns) + 1)
+    buffer = Buffer(records)
+    offsets = offsets_of(buffer, records, max(column.slot for column in columns) + 1)
     if offsets is None or any(has_rows(column.type) for column in columns):
         rows = decode_records(records)
         rows = rows if table.arrange is None else list(map(table.arrange, rows))
@@ -130,7 +131,7 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
     return [_vector(buffer, offsets[each.slot], offsets[each.slot + 1], kind_of(each.type)) for each in columns]
 
 
-def _offsets(buffer: _Buffer, records: Sequence[bytes], slots: int) -> list[Array] | None:
+def offsets_of(buffer: Buffer, records: Sequence[bytes], slots: int) -> list[Array] | None:
     """For each of the first slots, where its values begin; then where the last ones end."""
     lengths = np.fromiter(map(len, records), np.int64, len(records))
     starts = np.cumsum(lengths) - lengths + len(_PADDING)
@@ -147,7 +148,7 @@ def _offsets(buffer: _Buffer, records: Sequence[bytes], slots: int) -> list[Arra
     return offsets
 
 
-def _vector(buffer: _Buffer, starts: Array, ends: Array, kind: Kind | None) -> Vector:
+def _vector(buffer: Buffer, starts: Array, ends: Array, kind: Kind | None) -> Vector:
     tags = buffer.bytes.take(starts).astype(np.intp)
     found = None
     if kind is not None and _expected(kind).take(tags).all():
@@ -155,19 +156,30 @@ def _vector(buffer: _Buffer, starts: Array, ends: Array, kind: Kind | None) -> V
     return _objects(buffer, starts, ends) if found is None else found
 
 
-def _numbers(buffer: _Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | None:
+def numbers_at(buffer: Buffer, starts: Array, ends: Array, kind: Kind) -> Array | None:
+    """The integers for which these values stand, with 0 for NULL; None unless all have a tag of this kind."""
+    tags = buffer.bytes.take(starts).astype(np.intp)
+    return _integers(buffer, tags, ends) if _expected(kind).take(tags).all() else None
+
+
+def _integers(buffer: Buffer, tags: Array, ends: Array) -> Array:
     signs = _SIGNS.take(tags)
     data: Array = ((buffer.words(ends - _WORD) & _MASKS.take(tags)) ^ signs) - signs
+    return data
+
+
+def _numbers(buffer: Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | None:
+    data = _integers(buffer, tags, ends)
     if kind is Kind.FLOAT:
         data = data.view(np.float64)
         if np.isnan(data).any():
             return None
-    return Numbers.of(kind, data, tags == _NIL)
+    return Numbers.of(kind, data, tags == NIL)
 
 
-def _numerics(buffer: _Buffer, tags: Array, starts: Array, ends: Array) -> Numbers | None:
+def _numerics(buffer: Buffer, tags: Array, starts: Array, ends: Array) -> Numbers | None:
     """Reads the texts of NUMERICs, one character of each at a time."""
-    nulls = tags == _NIL
+    nulls = tags == NIL
     firsts = starts + 2 + (tags == _EXT_8)
     lengths = np.maximum(ends - firsts, 0)
     if lengths.max() > MOST_DIGITS:
@@ -193,7 +205,7 @@ def _numerics(buffer: _Buffer, tags: Array, starts: Array, ends: Array) -> Numbe
     return Numbers.of(Kind.NUMERIC, data, nulls, scale, scales)
 
 
-def _objects(buffer: _Buffer, starts: Array, ends: Array) -> Objects:
+def _objects(buffer: Buffer, starts: Array, ends: Array) -> Objects:
     """Any values. Those with the same bytes are decoded once."""
     data, sizes = buffer.data, ends - starts
     if sizes.max() <= _WORD:

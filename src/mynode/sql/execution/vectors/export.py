@@ -1,0 +1,53 @@
+"""Returns the rows of a large scan as their records, for a client whose messages can be made from these."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+import numpy  # noqa: F401 - Here the statement can pause while it loads, which the writer of the messages cannot.
+
+from mynode.base.limits import BYTES_PER_BATCH, ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.paths import KeyLimits
+from mynode.relation.records import StoredRows
+from mynode.relation.rows import TableRows
+from mynode.sql.execution.context import Export
+from mynode.sql.execution.output import sized
+from mynode.sql.plan.result import Completion
+from mynode.values.types import Row
+
+_VALUES_PER_BATCH: Final = 12_000
+"""Encoding so many takes a few milliseconds."""
+_FEWEST_ROWS: Final = 64
+
+
+def exported(
+    table: TableRows, ordinals: Sequence[int], long: list[int], transaction: Transaction, limits: KeyLimits
+) -> Export:
+    """Like `output.select`, for these columns of the rows between two keys."""
+    slots = [table.table.columns[ordinal].slot for ordinal in ordinals]
+    every = range(len(table.table.columns))
+    decode_all, is_whole = table.decoder(set(every).difference(ordinals)), list(ordinals) == list(every)
+
+    def decode(records: Sequence[bytes]) -> list[Row]:
+        rows = decode_all(records)
+        return rows if is_whole else [tuple(map(row.__getitem__, ordinals)) for row in rows]
+
+    def batches(records: list[bytes], size_bytes: int) -> Sequence[Sequence[Row]]:
+        if len(records) >= _FEWEST_ROWS and size_bytes <= 2 * BYTES_PER_BATCH:
+            return [StoredRows(records, slots, decode)]
+        return sized(decode(records), long) if records else []
+
+    records: list[bytes] = []
+    count = size_bytes = 0
+    for _, run in transaction.scan_runs(*limits, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
+        pause_if_due()
+        records += run
+        count, size_bytes = count + len(run), size_bytes + sum(map(len, run))
+        if len(records) * len(slots) >= _VALUES_PER_BATCH or size_bytes >= BYTES_PER_BATCH:
+            yield from batches(records, size_bytes)
+            records, size_bytes = [], 0
+    yield from batches(records, size_bytes)
+    return Completion(f"SELECT {count}", count)
