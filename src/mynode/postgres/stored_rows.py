@@ -23,8 +23,8 @@ from mynode.postgres.copy_data import TextFormat
 from mynode.postgres.formats import Encode, text_of
 from mynode.postgres.rows import column_texts
 from mynode.relation.records import StoredRows, decode_record
-from mynode.sql.execution.vectors.columns import Array, Kind
-from mynode.sql.execution.vectors.decoding import NIL, Buffer, numbers_at, offsets_of
+from mynode.sql.execution.vectors.columns import Array
+from mynode.sql.execution.vectors.decoding import INTEGER_TAGS, NIL, Buffer, integers_at, offsets_of
 from mynode.values.packing import DATE_CODE, JSON_CODE, JSONB_CODE, NUMERIC_CODE
 
 _ARRAY: Final = Struct(">BI").pack
@@ -32,9 +32,12 @@ _ARRAY_32: Final = 0xDD
 _STRING_HEADS: Final = {**dict.fromkeys(range(0xA0, 0xC0), 1), 0xD9: 2, 0xDA: 3, 0xDB: 5}
 _EXTENSION_HEADS: Final = {**dict.fromkeys(range(0xD4, 0xD9), 2), 0xC7: 3, 0xC8: 4, 0xC9: 6}
 """For each tag, the number of bytes before the data. The last byte of an extension's head is its code."""
-_HEADS: Final = np.array([(_STRING_HEADS | _EXTENSION_HEADS).get(tag, 0) for tag in range(256)])
-_IS_STRING: Final = np.isin(np.arange(256), list(_STRING_HEADS))
-_IS_EXTENSION: Final = np.isin(np.arange(256), list(_EXTENSION_HEADS))
+_HEADS: Final = np.array([(_STRING_HEADS | _EXTENSION_HEADS | {NIL: 1}).get(tag, 0) for tag in range(256)])
+_STRING, _EXTENSION, _INTEGER, _OTHER = 1, 2, 4, 8
+_FORMS: Final = np.full(256, _OTHER, np.uint8)
+"""For each tag, its kind of value as a bit. NULL has none."""
+for _tags, _form in (_STRING_HEADS, _STRING), (_EXTENSION_HEADS, _EXTENSION), (INTEGER_TAGS, _INTEGER), ([NIL], 0):
+    _FORMS[list(_tags)] = _form
 _HAS_TEXT: Final = np.isin(np.arange(256), [NUMERIC_CODE, JSON_CODE, JSONB_CODE])
 _EPOCH: Final = date(1970, 1, 1).toordinal()
 _POWERS: Final = 10 ** np.arange(1, 20, dtype=np.uint64)
@@ -118,18 +121,17 @@ def _columns(encoders: Sequence[Encode], rows: StoredRows) -> list[_Column] | No
 
 
 def _column(buffer: Buffer, starts: Array, ends: Array, encode: Encode) -> _Column:
-    tags = buffer.bytes.take(starts)
-    nulls, firsts = tags == NIL, starts + _HEADS.take(tags)
-    if encode is text_of:
-        codes = buffer.bytes.take(firsts - 1) * _IS_EXTENSION.take(tags)
-        if (nulls | _IS_STRING.take(tags) | _HAS_TEXT.take(codes)).all():
-            return _Column(buffer.data, firsts, np.where(nulls, 0, ends - firsts), nulls)
-        if (numbers := numbers_at(buffer, starts, ends, Kind.INTEGER)) is not None:
-            return _integers(numbers, nulls)
-        if (nulls | (codes == DATE_CODE)).all() and (
-            numbers := numbers_at(buffer, starts, ends, Kind.DATE)
-        ) is not None:
-            days = np.where(nulls, _EPOCH, numbers)
+    tags = buffer.bytes.take(starts).astype(np.intp)
+    nulls, forms = tags == NIL, np.bitwise_or.reduce(_FORMS.take(tags)) if encode is text_of else _OTHER
+    if forms == _INTEGER:
+        return _integers(integers_at(buffer, tags, ends), nulls)
+    if forms in (_STRING, _EXTENSION):
+        firsts = starts + _HEADS.take(tags)
+        codes = buffer.bytes.take(firsts - 1)
+        if forms == _STRING or (_HAS_TEXT.take(codes) | nulls).all():
+            return _Column(buffer.data, firsts, ends - firsts, nulls)
+        if ((codes == DATE_CODE) | nulls).all():
+            days = np.where(nulls, _EPOCH, integers_at(buffer, tags, ends))
             if days.min() > 0 and days.max() <= date.max.toordinal():  # Others are infinite.
                 return _dates(days - _EPOCH, nulls)
     stored = _joined(_Column(buffer.data, starts, ends - starts, nulls))

@@ -35,6 +35,7 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.values.types import has_rows
 
 NIL: Final = 0xC0
+INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))
 _ARRAY_16: Final = 0xDC
 _EXT_8: Final = 0xC7
 _WORD: Final = 8
@@ -56,7 +57,7 @@ _SHORT: Final = {0xC4: 2, 0xD9: 2, _EXT_8: 3}
 _LONG: Final = {0xC5: (2, 3), 0xDA: (2, 3), 0xC8: (2, 4), 0xC6: (4, 5), 0xDB: (4, 5), 0xC9: (4, 6)}
 """For the tags with a longer length, the sizes of the length and of the header."""
 _TAGS: Final[dict[Kind, Iterable[int]]] = {
-    Kind.INTEGER: (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4)),
+    Kind.INTEGER: INTEGER_TAGS,
     Kind.BOOLEAN: (0xC2, 0xC3),
     Kind.FLOAT: (0xCB,),
     Kind.DATE: (0xD6,),
@@ -156,20 +157,15 @@ def _vector(buffer: Buffer, starts: Array, ends: Array, kind: Kind | None) -> Ve
     return _objects(buffer, starts, ends) if found is None else found
 
 
-def numbers_at(buffer: Buffer, starts: Array, ends: Array, kind: Kind) -> Array | None:
-    """The integers for which these values stand, with 0 for NULL; None unless all have a tag of this kind."""
-    tags = buffer.bytes.take(starts).astype(np.intp)
-    return _integers(buffer, tags, ends) if _expected(kind).take(tags).all() else None
-
-
-def _integers(buffer: Buffer, tags: Array, ends: Array) -> Array:
+def integers_at(buffer: Buffer, tags: Array, ends: Array) -> Array:
+    """The integers in the values with these tags and ends, each of at most 8 bytes. NULL gives 0."""
     signs = _SIGNS.take(tags)
     data: Array = ((buffer.words(ends - _WORD) & _MASKS.take(tags)) ^ signs) - signs
     return data
 
 
 def _numbers(buffer: Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | None:
-    data = _integers(buffer, tags, ends)
+    data = integers_at(buffer, tags, ends)
     if kind is Kind.FLOAT:
         data = data.view(np.float64)
         if np.isnan(data).any():
