@@ -89,10 +89,8 @@ from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYP
 
 if TYPE_CHECKING:
     from mynode.sql.execution.vectors import build as vectors
-    from mynode.sql.execution.vectors import export as exports
 else:
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
-    exports = LargeLateModule("mynode.sql.execution.vectors.export", "large scans")
 
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
@@ -301,7 +299,7 @@ class Builder:
         def run(context: ExecutionContext) -> Export | None:
             transaction, keys = context.transaction.for_scan(), limits(context)
             is_worth_it = keys[0] < keys[1] and is_large(transaction, keys)
-            return exports.exported(rows, ordinals, long, transaction, keys) if is_worth_it else None
+            return vectors.exported(rows, ordinals, long, transaction, keys) if is_worth_it else None
 
         return run
 

@@ -20,6 +20,7 @@ from mynode.sql.execution.scan import Limits
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.choice import has_vector_form, lookup_of
 from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, vector_of
+from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan

@@ -1,11 +1,12 @@
-"""Returns the rows of a large scan as their records, for a client whose messages can be made from these."""
+"""Returns the rows of a large scan as their records, for a client whose messages can be made from these.
+
+Reach this through `vectors.build`. That loads numpy while the statement can pause, which the messages' writer cannot.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final
-
-import numpy  # noqa: F401 - Here the statement can pause while it loads, which the writer of the messages cannot.
 
 from mynode.base.limits import BYTES_PER_BATCH, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
