@@ -74,6 +74,9 @@ class LockTable:
 
     def __init__(self) -> None:
         self._holders: dict[bytes, dict[Owner, Modes]] = {}
+        self._modes: dict[bytes, Modes] = {}
+        """For each key of `_holders`, at least the modes in which it is held. All writers of a table hold its lock, and
+        this shows at once that a further one conflicts with none of them."""
         self._queues: dict[bytes, list[Owner]] = {}
         self._changed: dict[bytes, None] = {}
         """Keys whose queues must be looked at again."""
@@ -119,7 +122,7 @@ class LockTable:
             else:
                 del held[key], holders[key][owner]
                 if not holders[key]:
-                    del holders[key]
+                    del holders[key], self._modes[key]
             if key in self._queues:
                 self._changed[key] = None
 
@@ -140,11 +143,10 @@ class LockTable:
 
     def is_in_the_way(self, key: bytes, modes: Modes, owners: Collection[Owner], *, is_batch: bool) -> bool:
         """Whether somebody else holds a lock that keeps these owners from committing with these modes."""
-        holders = self._holders.get(key)
-        if holders is None:
-            return False
         conflicts, found = CONFLICTS[modes], False
-        for other, held in holders.items():
+        if not conflicts & self._modes.get(key, 0):
+            return False
+        for other, held in self._holders[key].items():
             if other in owners:
                 if covers(held, modes):
                     return False
@@ -164,10 +166,10 @@ class LockTable:
 
     def _advance(self, owner: Owner, request: Acquire) -> None:
         """Take the request's next locks, until one is not free."""
-        steps, holders, queues = owner.steps, self._holders, self._queues
+        steps, held, queues = owner.steps, self._modes, self._queues
         while steps:
             key, modes = steps[0]
-            if (key in holders or key in queues) and self._is_taken(owner, key, modes):
+            if (key in queues or CONFLICTS[modes] & held.get(key, 0)) and self._is_taken(owner, key, modes):
                 if self._overtakes(owner, key, modes):
                     continue
                 if modes & NOWAIT:
@@ -220,9 +222,10 @@ class LockTable:
         held = owner.held[key] = owner.held.get(key, 0) | modes & ~NOWAIT
         holders = self._holders.get(key)
         if holders is None:
-            self._holders[key] = {owner: held}
+            self._holders[key], self._modes[key] = {owner: held}, held
         else:
             holders[owner] = held
+            self._modes[key] |= held
 
     def _busy_keys(self, owner: Owner, key: bytes, modes: Modes) -> list[bytes]:
         """The key, and the other taken rows of its table, which SKIP LOCKED would otherwise try one by one."""
@@ -316,6 +319,9 @@ class LockTable:
             for key, modes in owner.held.items():
                 by_key.setdefault(key, {})[owner] = modes
         invariant(by_key == self._holders, "`_holders` has the locks of all owners")
+        invariant(self._modes.keys() == by_key.keys(), "`_modes` has the keys that are held")
+        beyond = (modes & ~self._modes[key] for key, holders in by_key.items() for modes in holders.values())
+        invariant(not any(beyond), "`_modes` has the modes that are held")
         waiting = [(key, owner) for key, queue in self._queues.items() for owner in queue]
         wanted = {(owner.steps[0][0], owner) for owner in owners if owner.request is not None}
         invariant(len(waiting) == len(wanted) and set(waiting) == wanted, "a request waits in one queue")
