@@ -191,7 +191,8 @@ class Coordinator:
         if self.level is Level.SERIALIZABLE:
             if not (self.may_move and transaction.record_reads and self._all_reads(transaction).holds(view)):
                 return False
-        elif 2 * self._guards[0].version < view.version + watermark(view):  # Soon they could not be checked any more.
+        elif view.version != transaction.version and 2 * self._guards[0].version < view.version + watermark(view):
+            # Soon they could not be checked any more.
             self._guards = [replace(each, version=view.version) if each.holds(view) else each for each in self._guards]
         self._check_loads(view)
         transaction.see(view)

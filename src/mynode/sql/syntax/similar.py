@@ -19,7 +19,7 @@ left between them, the *shape*, is looked up.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import Final, NamedTuple, TypeVar
 
@@ -91,10 +91,16 @@ class General(NamedTuple):
 
 
 class Opening(NamedTuple):
-    """Which pieces of a shape become parameters, and the number of the first one."""
+    """Which pieces of a shape become parameters, the number of the first one, and their types (see `General`).
+
+    Attributes:
+        text: that of the general statement, if no literal stays in it. Then it is the same for all texts of the shape.
+    """
 
     ordinals: tuple[int, ...]
     first: int
+    types: tuple[str | None, ...]
+    text: str | None
 
 
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
@@ -165,9 +171,17 @@ def opening_of(shape: Shape, tree: ast.Statement) -> Opening | None:
         position += len(piece)
     if not 0 < len(ordinals) <= _MAX_PARAMETERS:
         return None
-    return Opening(
-        tuple(ordinals), 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
-    )
+    first = 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
+    types = tuple([None if shape.pieces[ordinal][0] == "'" else "integer" for ordinal in ordinals])
+    has_all = shape.key.count("\0") == len(ordinals)
+    return Opening(tuple(ordinals), first, types, _with_parameters(shape, ordinals, first) if has_all else None)
+
+
+def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
+    pieces = shape.pieces.copy()
+    for number, ordinal in enumerate(ordinals, first):
+        pieces[ordinal] = f"${number}"
+    return "".join(pieces)
 
 
 def _values(node: object) -> Iterator[object]:
@@ -188,16 +202,7 @@ def _values(node: object) -> Iterator[object]:
 
 def general_of(shape: Shape, opening: Opening) -> General:
     """The general statement for a text of this shape."""
-    pieces = shape.pieces.copy()
-    values: list[int | str] = []
-    types: list[str | None] = []
-    for number, ordinal in enumerate(opening.ordinals, opening.first):
-        piece = pieces[ordinal]
-        pieces[ordinal] = f"${number}"
-        if piece[0] == "'":
-            values.append(piece[1:-1].replace("''", "'"))
-            types.append(None)
-        else:
-            values.append(int(piece))
-            types.append("integer")
-    return General("".join(pieces), shape.key, opening.first, tuple(values), tuple(types))
+    ordinals, first, types, text = opening
+    literals = map(shape.pieces.__getitem__, ordinals)
+    values = [piece[1:-1].replace("''", "'") if piece[0] == "'" else int(piece) for piece in literals]
+    return General(text or _with_parameters(shape, ordinals, first), shape.key, first, tuple(values), types)
