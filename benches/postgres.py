@@ -131,11 +131,13 @@ def postgresql(port: int, standbys: int = 4) -> Iterator[tuple[Target, int]]:
 
 
 @contextmanager
-def mynode(source: Path, port: int, nodes: int = 5) -> Iterator[tuple[Target, int]]:
+def mynode(source: Path, port: int, nodes: int = 5, *, has_leases: bool = False) -> Iterator[tuple[Target, int]]:
     """The leader of a cluster that runs this source tree, and the process id of the cluster's launcher."""
     with tempfile.TemporaryDirectory() as directory:
         options = f"--nodes {nodes} --base-port {port} --data-dir {directory}/data".split()
-        variables = os.environ | {"PYTHONPATH": str(source.resolve())}
+        variables = (
+            os.environ | {"PYTHONPATH": str(source.resolve())} | ({"MYNODE_LEASE_READS": "true"} if has_leases else {})
+        )
         with _process(sys.executable, "-m", "mynode", "cluster", *options, env=variables) as pid:
             yield Target(leader(range(port, port + nodes)), "mynode"), pid
 
@@ -192,6 +194,8 @@ def main(arguments: argparse.Namespace) -> None:
         if arguments.before is not None:
             targets["before"] = running.enter_context(mynode(arguments.before, port + 5))[0]
         ours = targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 10))[0]
+        if arguments.variants:
+            targets["`lease_reads`"] = running.enter_context(mynode(arguments.source, port + 15, has_leases=True))[0]
         for target in targets.values():
             target.load(set(map(program_of, workloads)))
         if arguments.variants:
@@ -215,9 +219,9 @@ if __name__ == "__main__":
     parser.add_argument("workloads", nargs="*", default=WORKLOADS, help="each as NAME:CLIENTS")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=3, help="the length of one run")
-    parser.add_argument("--variants", action="store_true", help="add READ COMMITTED, and clients at a follower")
+    parser.add_argument("--variants", action="store_true", help="add leases, READ COMMITTED, and clients at a follower")
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
     parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
     parser.add_argument("--chart", type=Path, help="where to write a chart in SVG")
-    parser.add_argument("--port", type=int, default=9701, help="the first of 15 free ports")
+    parser.add_argument("--port", type=int, default=9701, help="the first of 20 free ports")
     main(parser.parse_args())
