@@ -8,6 +8,9 @@ Batches run on the leader, which keeps them from conflicting with each other. Wi
 want could change only once for each round of Raft. A batch on each node would take turns at that row, and share a round
 among the clients of one node only.
 
+**Order.** The members take effect at the same version, so any serial order of them will do. A COMMIT usually comes
+after the others. If it has read what they overwrite, it can still come first, unless they depend on its writes.
+
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
 has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
 statement gets an outcome even if it fails or writes nothing, because what it read is validated with the batch.
@@ -47,6 +50,7 @@ from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict, overwrites
 from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
 from mynode.session.api import StatementRequest
@@ -206,13 +210,20 @@ class Batch:
             return earlier
         if is_lost:
             return Lost()
-        if job.session in self._members or overwrites(shared.writes, reads):
+        if job.session in self._members or (overwrites(shared.writes, reads) and not self._can_come_first(job)):
             return None
         self._reads.add_all(reads)
         for key, value in job.writes.items():
             shared.writes.put(key, value)
         request = Request(job.session, job.sequence, job.floor, ENCODED_COMMIT)
         return self._join(Member(request, job.writes, job.present, {}))
+
+    def _can_come_first(self, job: BatchedCommit) -> bool:
+        """Whether the members neither read nor write what the transaction writes."""
+        writes = WriteSet()
+        for key, value in job.writes.items():
+            writes.put(key, value)
+        return self._transaction.writes.values.keys().isdisjoint(job.writes) and not overwrites(writes, self._reads)
 
     def _statement(self, job: BatchedStatement, is_again: bool) -> Member | BatchAnswer | None:
         if job.session in self._members:
