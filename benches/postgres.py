@@ -193,14 +193,15 @@ def main(arguments: argparse.Namespace) -> None:
         targets = {POSTGRESQL: running.enter_context(postgresql(port))[0]}
         if arguments.before is not None:
             targets["before"] = running.enter_context(mynode(arguments.before, port + 5))[0]
-        ours = targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 10))[0]
-        if arguments.variants:
+        targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 10))[0]
+        if arguments.variants:  # Each has its own cluster, because a leader learns whether delaying COMMITs pays.
             targets["`lease_reads`"] = running.enter_context(mynode(arguments.source, port + 15, has_leases=True))[0]
+            weak = running.enter_context(mynode(arguments.source, port + 20))[0]
+            targets["READ COMMITTED"] = replace(weak, options=r"-c default_transaction_isolation=read\ committed")
+            other = running.enter_context(mynode(arguments.source, port + 25))[0]
+            targets["at a follower"] = replace(other, port=port + 25 + (other.port == port + 25))
         for target in targets.values():
             target.load(set(map(program_of, workloads)))
-        if arguments.variants:
-            targets["READ COMMITTED"] = replace(ours, options=r"-c default_transaction_isolation=read\ committed")
-            targets["at a follower"] = replace(ours, port=port + 10 + (ours.port == port + 10))
         rates = {}
         for workload in workloads:
             rounds: dict[str, list[float]] = {name: [] for name in targets}
@@ -223,5 +224,5 @@ if __name__ == "__main__":
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
     parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
     parser.add_argument("--chart", type=Path, help="where to write a chart in SVG")
-    parser.add_argument("--port", type=int, default=9701, help="the first of 20 free ports")
+    parser.add_argument("--port", type=int, default=9701, help="the first of 30 free ports")
     main(parser.parse_args())

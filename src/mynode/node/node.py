@@ -388,6 +388,7 @@ class Node:
             leader=self.raft.leader,
             alarms=self._alarms,
             is_busy=self._turns.is_busy,
+            busy_s=lambda: self.front.busy_s,
         )
 
     def _restore_core(self, files: NodeFiles) -> RaftCore:

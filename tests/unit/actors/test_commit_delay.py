@@ -6,19 +6,22 @@ from collections.abc import Sequence
 
 import pytest
 
-from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay
+from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay, delay_time
 
 DURATION_MS = 2_000
 
 
-def groups_of(transaction_ms: Sequence[int]) -> list[list[int]]:
+def groups_of(transaction_ms: Sequence[int], busy_share: float = 0) -> list[list[int]]:
     """The groups, if each session sends its next COMMIT this long after its last one was released."""
     delay, groups, waiting = CommitDelay(), [], []
     due = list(range(len(transaction_ms)))
 
+    def seconds(now):
+        return delay_time(now / 1000, busy_share * now / 1000)
+
     def release_if_due(now):
-        if waiting and not delay.holds_back(now / 1000):
-            delay.release(now / 1000)
+        if waiting and not delay.holds_back(seconds(now)):
+            delay.release(seconds(now))
             groups.append(waiting.copy())
             while waiting:
                 session = waiting.pop()
@@ -27,7 +30,7 @@ def groups_of(transaction_ms: Sequence[int]) -> list[list[int]]:
     for now in range(DURATION_MS):
         for session in [session for session, time in enumerate(due) if time == now]:
             waiting.append(session)
-            delay.add(session, now / 1000)
+            delay.add(session, seconds(now))
             release_if_due(now)
         release_if_due(now)
     return groups
@@ -41,6 +44,12 @@ def test_few_sessions_never_wait() -> None:
 def test_similar_sessions_fall_into_step(sessions: int) -> None:
     groups = groups_of([10 + session % 3 for session in range(sessions)])
     assert set(map(len, groups[-100:])) == {min(sessions, ENOUGH_COMMITS)}
+
+
+@pytest.mark.parametrize(("busy_share", "size"), [(0, 1), (0.75, ENOUGH_COMMITS)])
+def test_long_transactions_fall_into_step_only_on_a_busy_node(busy_share: float, size: int) -> None:
+    groups = groups_of([70 + session % 4 for session in range(ENOUGH_COMMITS)], busy_share)
+    assert min(map(len, groups[-5:])) == size
 
 
 @pytest.mark.parametrize("slow_ms", [8, 14, 25, 45])

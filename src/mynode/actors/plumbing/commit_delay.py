@@ -12,6 +12,10 @@ round, and hardly wait:
 So COMMITs wait for the sessions that have committed recently, unless those wait for a lock. If they do not come, the
 next attempts become rarer. A COMMIT never waits longer than its transaction took, or a slow session would set the pace
 of all others. Nor does it wait if its transaction had to wait for a lock: more are likely to be queuing for that lock.
+
+The limits below are on `delay_time`, which passes more slowly while the node runs short statements. A node that is
+full of them has longer transactions, and loses nothing by holding a COMMIT back. Fewer of them fail too, since the
+COMMITs of one batch can be put in any order (`session.batch`).
 """
 
 from __future__ import annotations
@@ -27,10 +31,16 @@ FEWEST_SESSIONS: Final = 6
 ENOUGH_COMMITS: Final = 16
 _MOST_SKIPS: Final = 1_024
 _MOST_EXCUSED: Final = 1_024
+_BUSY_PACE: Final = 0.1
+
+
+def delay_time(now: float, busy_s: float) -> float:
+    """A clock on which the seconds of `RpcFrontActor.busy_s` count only in part."""
+    return now - (1 - _BUSY_PACE) * busy_s
 
 
 class CommitDelay:
-    """Decides when the waiting COMMITs go.
+    """Decides when the waiting COMMITs go. All times are `delay_time`.
 
     Attributes:
         deadline: when they go at the latest.
