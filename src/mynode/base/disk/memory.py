@@ -17,11 +17,14 @@ import errno
 import random
 from enum import Enum
 from itertools import repeat
+from typing import Final
 
 from mynode.base.disk import disk_error, read_fully, write_fully
 from mynode.base.errors import DiskError
 
 SECTOR_BYTES = 512
+
+NO_POWER: Final = "the machine has no power"
 
 
 class Operation(Enum):
@@ -339,7 +342,7 @@ class MemoryDisk:
     def check_power(self) -> None:
         """Raise a `DiskError` if the power has failed."""
         if self.is_without_power:
-            raise DiskError("the machine has no power")
+            raise DiskError(NO_POWER)
 
     def _existing(self, name: str, action: str) -> _Content:
         content = self._names.get(name)

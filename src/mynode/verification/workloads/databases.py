@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 
 import trio
 
+from mynode.base.disk.memory import NO_POWER
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
 from mynode.client.client import Client
 from mynode.client.session import Session
@@ -83,6 +84,7 @@ class Database(ABC):
 def not_done(sqlstate: str, text: str) -> NotDone:
     """The exception for an error of the database."""
     is_expected = sqlstate.startswith(_EXPECTED) and sqlstate != ProtocolViolationError.sqlstate
+    is_expected |= NO_POWER in text  # A simulated node outlives its disk if a temporary file is the first to fail.
     return (NotDone if is_expected else Surprise)(f"{sqlstate} {text}", sqlstate)
 
 
