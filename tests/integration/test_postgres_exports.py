@@ -44,11 +44,13 @@ SET_UP = [
     "ALTER TABLE t ADD PRIMARY KEY (n), DROP COLUMN gone",
     "CREATE TABLE grown AS SELECT n FROM generate_series(1, 200) AS n",
     "ALTER TABLE grown ADD COLUMN added text DEFAULT 'old'",
+    "CREATE TABLE shrunk AS SELECT ARRAY[n] AS gone, n FROM generate_series(1, 200) AS n",
+    "ALTER TABLE shrunk DROP COLUMN gone",
     "SET timezone = 'Asia/Tokyo'",
 ]
 WRITTEN = [
     query(f"SELECT {PLAIN} FROM t"),
-    query("SELECT m, n, m FROM t WHERE n BETWEEN 700 AND 800"),
+    query("SELECT m, n FROM t WHERE n BETWEEN 700 AND 800"),
     query("SELECT n FROM t") + query("SELECT nothing FROM t"),
     parse("SELECT d, t FROM t WHERE n > $1", "after") + execute("1000", statement="after") + SYNC,
     query(f"COPY t ({PLAIN}) TO STDOUT"),
@@ -59,8 +61,10 @@ WRITTEN = [
 DECODED = [
     query("SELECT n, a FROM t"),
     query("SELECT p FROM t"),
+    query("SELECT t, t FROM t"),
     query("TABLE grown"),
-    query("COPY grown TO STDOUT"),
+    query("TABLE shrunk"),
+    query("COPY shrunk TO STDOUT"),
     query("COPY t (escapes, t) TO STDOUT (FORMAT csv)"),
     query("COPY t (n, c) TO STDOUT (ENCODING 'latin1')"),
     query("SELECT n FROM t WHERE n BETWEEN 9 AND 8"),

@@ -82,7 +82,10 @@ def is_large(transaction: Transaction, limits: KeyLimits) -> bool:
 
 
 def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
-    """If the node only picks columns of a scan that may be large: the scan, and the ordinals of these columns."""
+    """If the node only picks columns of a scan that may be large: the scan, and the ordinals of these columns.
+
+    All records must have these columns, and `decoding` must be able to walk up to them.
+    """
     scan, values = (
         (node.input, node.values) if isinstance(node, plan.Project) else (node, map(ColumnValue, node.columns))
     )
@@ -90,9 +93,12 @@ def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
         return None
     stored: list[Expression] = [ColumnValue(each) for each in scan.table_columns]
     ordinals = [stored.index(value) if value in stored else -1 for value in values]
-    if min(ordinals, default=-1) < 0 or any(has_rows(scan.table_columns[each].type) for each in ordinals):
+    if min(ordinals, default=-1) < 0 or len(set(ordinals)) < len(ordinals):  # A result is no larger than its records.
         return None
-    return scan, ordinals
+    last = max(scan.table.columns[each].slot for each in ordinals)
+    passed = [column.type for column in scan.table.columns if column.slot <= last]
+    is_flat = not any(type_.base.element is not None or has_rows(type_) for type_ in passed)
+    return (scan, ordinals) if is_flat and last < scan.table.shortest_record else None
 
 
 def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:

@@ -17,10 +17,12 @@ from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Export
 from mynode.sql.execution.output import sized
 from mynode.sql.plan.result import Completion
-from mynode.values.types import Row
+from mynode.values.types import DATE, INTEGERS, JSON, JSONB, NUMERIC, TEXT, VARCHAR, Row
 
 _VALUES_PER_BATCH: Final = 12_000
-"""Encoding so many takes a few milliseconds."""
+"""So many values of the `_QUICK` types take a few milliseconds to encode. Any other counts `_SLOWER` times."""
+_QUICK: Final = (*INTEGERS, TEXT, VARCHAR, NUMERIC, DATE, JSON, JSONB)
+_SLOWER: Final = 8
 _FEWEST_ROWS: Final = 64
 
 
@@ -28,7 +30,9 @@ def exported(
     table: TableRows, ordinals: Sequence[int], long: list[int], transaction: Transaction, limits: KeyLimits
 ) -> Export:
     """Like `output.select`, for these columns of the rows between two keys."""
-    slots = [table.table.columns[ordinal].slot for ordinal in ordinals]
+    columns = [table.table.columns[ordinal] for ordinal in ordinals]
+    slots = [column.slot for column in columns]
+    most_rows = _VALUES_PER_BATCH // sum([1 if column.type.base in _QUICK else _SLOWER for column in columns])
     every = range(len(table.table.columns))
     decode_all, is_whole = table.decoder(set(every).difference(ordinals)), list(ordinals) == list(every)
 
@@ -47,7 +51,7 @@ def exported(
         pause_if_due()
         records += run
         count, size_bytes = count + len(run), size_bytes + sum(map(len, run))
-        if len(records) * len(slots) >= _VALUES_PER_BATCH or size_bytes >= BYTES_PER_BATCH:
+        if len(records) >= most_rows or size_bytes >= BYTES_PER_BATCH:
             yield from batches(records, size_bytes)
             records, size_bytes = [], 0
     yield from batches(records, size_bytes)
