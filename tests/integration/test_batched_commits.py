@@ -95,7 +95,8 @@ CHILD = f"{THREE}; CREATE TABLE u (t INTEGER REFERENCES t)"
         (THREE, f"SELECT n FROM t WHERE id = 2; {ONE}", f"SELECT n FROM t WHERE id = 1; {TWO}", "40001"),
         (THREE, f"{COUNT}; {ONE}", f"{COUNT}; {TWO}", "40001"),
         (THREE, f"{COUNT}; {ONE}", TWO, []),
-        (THREE, ONE, f"SAVEPOINT a; {COUNT}; ROLLBACK TO a; {TWO}", "40001"),
+        (THREE, ONE, f"{COUNT}; {TWO}", []),
+        (THREE, f"{COUNT}; {ONE}", f"SAVEPOINT a; {COUNT}; ROLLBACK TO a; {TWO}", "40001"),
         ("CREATE UNIQUE INDEX ON t (n)", ONE, TWO, "40001"),
         ("CREATE TABLE u (a SERIAL, b INTEGER)", "INSERT INTO u (b) VALUES (1)", "INSERT INTO u (b) VALUES (1)", []),
         (CHILD, "UPDATE t SET n = 1", "INSERT INTO u VALUES (3)", []),
@@ -103,7 +104,7 @@ CHILD = f"{THREE}; CREATE TABLE u (t INTEGER REFERENCES t)"
     ],
 )
 @pytest.mark.usefixtures("lost_locks")
-async def test_a_commit_comes_after_the_earlier_ones_of_its_batch(
+async def test_a_commit_comes_after_or_before_the_others_of_its_batch(
     schema: str, first: str, second: str, answer: object, autojump_clock: MockClock
 ) -> None:
     async with crowd_on(1) as crowd:
@@ -165,7 +166,7 @@ async def test_only_a_successful_commit_keeps_settings(autojump_clock: MockClock
 
 async def test_a_cancel_does_not_stop_a_commit_that_is_proposed(autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
-        early, late, undecided = commits = await prepared(crowd, ONE, TWO, f"{COUNT}; {THREE}")
+        early, late, undecided = commits = await prepared(crowd, ONE, f"{COUNT}; {TWO}", f"{COUNT}; {THREE}")
         crowd.connection.submit([*commits, cancel(early)])
         await trio.sleep(LATENCY_S)
         crowd.connection.submit([cancel(late), cancel(undecided)])
