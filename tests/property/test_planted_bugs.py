@@ -184,8 +184,8 @@ BUGS = {
             "a commit comes before those that have read what it writes",
             Batch,
             "_can_come_first",
-            " and not overwrites(writes, self._reads)",
-            "",
+            "not overwrites(writes, self._reads)",
+            "True",
             calm("write skew"),
         ),
         Bug(

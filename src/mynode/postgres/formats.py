@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import re
 import uuid
-from collections.abc import Callable, Mapping, Sequence
-from datetime import date, datetime
-from decimal import Decimal
+from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 from typing import Any, Final, NoReturn, TypeAlias
 
@@ -23,13 +21,11 @@ from mynode.postgres.replies import WireColumn
 from mynode.relation.catalog import FIRST_OID
 from mynode.session.api import ColumnInfo, TypeNames
 from mynode.values.bit_strings import bits_of
-from mynode.values.datetimes import format_datetime
 from mynode.values.inet import Inet
-from mynode.values.numeric import format_numeric
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
-from mynode.values.text import SURE_CHARS, format_float, format_text, formatter, late_types, parse_text, text_parser
+from mynode.values.text import SURE_CHARS, format_text, formatter, late_types, parse_text, text_parser
 from mynode.values.types import (
     BIT,
     BOOLEAN,
@@ -238,16 +234,6 @@ def _record_text(type_: SqlType, data: bytes) -> str:
 # --- results ---------------------------------------------------------------------------------------------------------
 
 
-_FORMATS: Final[Mapping[type, Callable[[Any], str]]] = {
-    datetime: format_datetime,
-    date: format_datetime,
-    Decimal: format_numeric,
-    float: format_float,
-    uuid.UUID: str,
-}
-"""What `format_text` calls for the most frequent types. It takes longer to find out than they take."""
-
-
 def text_of(value: Value) -> bytes:
     """The text format. It is the same as a cast to TEXT, except that a BOOLEAN is one letter."""
     if type(value) is str:
@@ -256,7 +242,7 @@ def text_of(value: Value) -> bytes:
         return b"%d" % value
     if type(value) is bool:
         return b"t" if value else b"f"
-    return _FORMATS.get(type(value), format_text)(value).encode()
+    return format_text(value).encode()
 
 
 class Padded(Frozen):

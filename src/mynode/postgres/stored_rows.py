@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import date
-from struct import Struct
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -22,13 +21,11 @@ import numpy as np
 from mynode.postgres.copy_data import TextFormat
 from mynode.postgres.formats import Encode, text_of
 from mynode.postgres.rows import column_texts
-from mynode.relation.records import StoredRows, decode_record
+from mynode.relation.records import StoredRows, array_of, decode_record
 from mynode.sql.execution.vectors.columns import Array
 from mynode.sql.execution.vectors.decoding import INTEGER_TAGS, NIL, Buffer, integers_at, offsets_of
 from mynode.values.packing import DATE_CODE, JSON_CODE, JSONB_CODE, NUMERIC_CODE
 
-_ARRAY: Final = Struct(">BI").pack
-_ARRAY_32: Final = 0xDD
 _STRING_HEADS: Final = {**dict.fromkeys(range(0xA0, 0xC0), 1), 0xD9: 2, 0xDA: 3, 0xDB: 5}
 _EXTENSION_HEADS: Final = {**dict.fromkeys(range(0xD4, 0xD9), 2), 0xC7: 3, 0xC8: 4, 0xC9: 6}
 """For each tag, the number of bytes before the data. The last byte of an extension's head is its code."""
@@ -135,7 +132,7 @@ def _column(buffer: Buffer, starts: Array, ends: Array, encode: Encode) -> _Colu
             if days.min() > 0 and days.max() <= date.max.toordinal():  # Others are infinite.
                 return _dates(days - _EPOCH, nulls)
     stored = _joined(_Column(buffer.data, starts, ends - starts, nulls))
-    texts = [text or "" for text in column_texts(encode, decode_record(_ARRAY(_ARRAY_32, len(starts)) + stored))]
+    texts = [text or "" for text in column_texts(encode, decode_record(array_of(len(starts), stored)))]
     lengths = np.fromiter(map(len, texts), np.intp, len(texts))
     return _Column("".join(texts).encode("latin-1"), np.cumsum(lengths) - lengths, lengths, nulls)
 

@@ -55,7 +55,12 @@ def decode_records(records: Sequence[bytes]) -> list[Row]:
 
 
 def _joined(records: Sequence[bytes]) -> bytes:
-    return _ARRAY.pack(_ARRAY_CODE, len(records)) + b"".join(records)
+    return array_of(len(records), b"".join(records))
+
+
+def array_of(count: int, items: bytes) -> bytes:
+    """A msgpack array of so many items, which are encoded already."""
+    return _ARRAY.pack(_ARRAY_CODE, count) + items
 
 
 class StoredRows(Sequence[Row]):

@@ -220,10 +220,12 @@ class Batch:
 
     def _can_come_first(self, job: BatchedCommit) -> bool:
         """Whether the members neither read nor write what the transaction writes."""
+        if not self._transaction.writes.values.keys().isdisjoint(job.writes):
+            return False
         writes = WriteSet()
         for key, value in job.writes.items():
             writes.put(key, value)
-        return self._transaction.writes.values.keys().isdisjoint(job.writes) and not overwrites(writes, self._reads)
+        return not overwrites(writes, self._reads)
 
     def _statement(self, job: BatchedStatement, is_again: bool) -> Member | BatchAnswer | None:
         if job.session in self._members:

@@ -253,24 +253,24 @@ def format_text(value: Value) -> str:
     match value:
         case bool():
             return "true" if value else "false"
-        case int() | Inet() | Citext() | Json() | ObjectId():
-            return str(value)
-        case float():
-            return format_float(value)
-        case str():
-            return value
+        case date():  # Frequent types come first, because each test takes time.
+            return format_datetime(value)
         case Decimal():
             return format_numeric(value)
+        case float():
+            return format_float(value)
+        case uuid.UUID():
+            return str(value)
+        case int() | Inet() | Citext() | Json() | ObjectId():
+            return str(value)
+        case str():
+            return value
         case bytes():
             return format_bytes(value)
-        case date():
-            return format_datetime(value)
         case time():
             return format_time(value)
         case Interval():
             return format_interval(value)
-        case uuid.UUID():
-            return str(value)
         case Record():
             return format_record(value, format_text)
         case Range() | Multirange():

@@ -769,7 +769,14 @@ def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
 
 def _given(node: plan.Scan, *, in_full_batches: bool = False) -> Given:
     decoder, with_key = scan_decoder(node.table, node.unused), node.key is not None
-    return Given(node.reverse, with_key, with_key and node.is_locked, node.bare, decoder, in_full_batches)
+    return Given(
+        reverse=node.reverse,
+        with_key=with_key,
+        is_locked=with_key and node.is_locked,
+        bare=node.bare,
+        decoder=decoder,
+        in_full_batches=in_full_batches,
+    )
 
 
 def _computed(node: plan.Filter | plan.Project) -> RowsFunction:

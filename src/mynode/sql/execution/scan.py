@@ -39,7 +39,7 @@ class Given(Frozen):
     is_locked: bool
     bare: bool
     decoder: Decoder
-    in_full_batches: bool = False
+    in_full_batches: bool
 
 
 def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) -> Batches:
